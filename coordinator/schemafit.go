@@ -9,10 +9,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addSchemaFit adds data validation results to a job's status. It lists the nodes whose data
-// differs strongly from the job's statistics. It also adds notes about these nodes, and about data
-// that the job's schema does not cover. To do so, it queries all coordinators for the reports of
-// all nodes.
+// addSchemaFit adds data validation results to a job's status. The results list and describe the
+// nodes whose data differs strongly from the job's statistics. They also describe any data that the
+// job's schema does not cover. addSchemaFit fetches the nodes' reports from all coordinators.
 func (c *Coordinator) addSchemaFit(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {

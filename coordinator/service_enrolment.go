@@ -75,8 +75,8 @@ func (c enrolmentService) dryRun(
 	defer cancel()
 	s, err := c.replica.Wait(within, func(s *state.State) bool { _, ok := s.Tokens[token]; return ok })
 	if err != nil {
-		// This coordinator does not know the token. If its state may be out of date, return that
-		// error instead of rejecting the token, because other coordinators may know the token.
+		// This coordinator does not know the token, but other coordinators may. If this
+		// coordinator's state may be out of date, report that instead of rejecting the token.
 		if staleErr := c.freshness.ready(); staleErr != nil {
 			return false, staleErr
 		}

@@ -54,9 +54,9 @@ func (c queriesService) isSubmitted(spec *choirv1.JobSpec) bool {
 // resultChunkBytes is the size of the chunks in which a query result is streamed.
 const resultChunkBytes = 256 << 10
 
-// GetAnswer streams a query's specification and result. An officer may have halted the query, or
-// tightened the privacy policy, while its round was open. The round still finishes in that case, so
-// GetAnswer refuses to return the result.
+// GetAnswer streams a query's specification and result. It withholds the result if an officer has
+// halted the query, or if the privacy policy now forbids the query. A result can exist in these
+// cases, because a round that is already open still finishes.
 func (c queriesService) GetAnswer(
 	req *choirv1.GetAnswerRequest, stream choirv1.Queries_GetAnswerServer,
 ) error {

@@ -24,8 +24,8 @@ type format interface {
 	onnx(ONNXOptions) ([]byte, error)
 }
 
-// Each file format can store only models with a certain capability. These variables state that
-// requirement for choir's native format and for the format of external trainers.
+// These variables describe the capability that a model needs in order to be stored in each file
+// format: choir's native format, and the format for external trainers.
 var (
 	nativeFormatNeeds = capability.Part{Name: "a model file in choir's native format",
 		Needs: capability.Native, Instead: "use the model file of a release"}
@@ -116,9 +116,9 @@ func CheckFile(b []byte) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	// The quick check expects the tensors in canonical order, but valid files with external or
-	// frozen tensors use a different order. If that check fails, decode the whole file to find out
-	// whether it is valid.
+	// CheckCanonical is fast, but it also rejects valid files with external or frozen tensors,
+	// because their tensors are in a different order. If it fails, decode the whole file to find
+	// out whether the file is valid.
 	if f.CheckCanonical() != nil {
 		_, err = DecodeAny(b)
 	}
@@ -126,8 +126,8 @@ func CheckFile(b []byte) error {
 }
 
 // checkSupports returns an error if this kind of network cannot be stored in the given file format.
-// The error from capability.Check is unwrapped, because its outer layer names a job setting and no
-// job is involved here.
+// It removes the outer wrapper from the error of capability.Check. That wrapper names a job
+// setting, and no job is involved here.
 func (n *Network) checkSupports(format capability.Part) error {
 	return errors.Unwrap(capability.Check(format, n.compiled.Part))
 }

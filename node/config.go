@@ -41,8 +41,9 @@ type Config struct {
 	// HTTP is the address of the prediction server. If it is empty, the server does not listen. A
 	// non-loopback address requires Certificate and Key.
 	HTTP string
-	// GRPC is the gRPC address of the prediction server. If it is empty, gRPC is disabled. gRPC
-	// requires the HTTP field to be set, and uses the same certificate, key and token.
+	// GRPC is the gRPC address of the prediction server. If it is empty, gRPC is disabled.
+	// Otherwise the HTTP field must be set too. Both protocols use the same certificate, key and
+	// token.
 	GRPC string
 	// InProcess makes the node fetch releases and serve predictions through Node.Handler, even if
 	// the HTTP field is empty.
@@ -294,9 +295,10 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	return DataKey(dir, open)
 }
 
-// DataKey unlocks the key that encrypts the files in a node's directory. It does so by calling
-// `open` with the path of the key directory. `open` must create a key if there is none. If
-// encrypted files exist but their key is missing, DataKey returns an error without calling `open`.
+// DataKey unlocks the key that encrypts the files in a node's directory. It calls the `open`
+// callback with the path of the key directory. The callback must create a key if there is none. If
+// the key is missing although encrypted files exist, DataKey returns an error instead of calling
+// the callback.
 func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
 	// If the key is missing, the error message names the first of these encrypted files that
@@ -321,11 +323,12 @@ type Observer struct {
 	// Holding is called in a masked round, before the node announces its public keys for secure
 	// aggregation. The payload argument is the unmasked update, which never leaves the process.
 	Holding func(job string, round uint64, attempt uint32, payload []byte)
-	// Step is called at the start of each step of the secure aggregation protocol. The step
+	// Step is called at the start of each step of the secure aggregation protocol. The `step`
 	// argument is "keys", "shares", "input", "confirm", "unmask" or "probe". If Run's context is
-	// cancelled during the call, the node skips the step. A node may exchange keys and shares
-	// before the round starts. In that case, the calls for those two steps come later, after the
-	// node has trained.
+	// cancelled during the call, the node skips the step.
+	//
+	// A node may perform the "keys" and "shares" steps in advance, before the round starts. The
+	// calls for these two steps are then delayed until the node has trained.
 	Step func(job string, round uint64, attempt uint32, step string)
 	// Masked is called with each masked payload before it is signed. A test can modify the bytes to
 	// simulate a hardware fault. Masked is also called with each probe. A probe is a masked vector

@@ -10,18 +10,18 @@ import (
 	"choir.example/simulate/attack"
 )
 
-// In an asynchronous run, Byzantine nodes attack once per buffer, that is, once per server step.
-// They see all honest updates in the buffer, including those that arrive after their own, just as
-// they see the whole round in a synchronous run.
+// In an asynchronous run, the server buffers updates and then applies them in one step. Byzantine
+// nodes attack once per buffer. They see all honest updates in the buffer, including those that
+// arrive after their own. This corresponds to seeing the whole round in a synchronous run.
 //
-// This does not require knowledge of the future. Every node in the buffer started before the server
-// step, so no update in the buffer depends on another. The adversary assumed in the literature
-// knows the nodes' data and can compute all of these updates. The implementation of Kang and Li
-// 2024, "AsyncFilter", also forges updates when the buffer is full, using the Byzantine nodes' own
-// updates in the buffer.
+// A real attacker could do the same without knowing the future. No update in a buffer depends on
+// another, because all were started before the buffer is applied. The literature assumes an
+// attacker who knows the nodes' data, and who can therefore compute these updates. The
+// implementation of Kang and Li 2024, "AsyncFilter", also forges updates when the buffer is full,
+// using the Byzantine nodes' own updates in the buffer.
 //
-// Byzantine nodes see and send deltas without the staleness discount. The server applies the
-// discount according to the age of the model that it gave to the sender.
+// The server scales each update down according to the age of the model that it gave to the sender.
+// Byzantine nodes see and send updates before this scaling.
 
 // receive accepts a node's update. Once enough updates have been buffered, it applies them to the
 // global model.
@@ -46,9 +46,10 @@ func (a *asyncEngine) receive(f *asyncTask) error {
 	return err
 }
 
-// fillBuffer adds the updates that have arrived to the sum in a.buffer. Before that, the Byzantine
-// nodes forge their updates, and each update is scaled down according to its staleness. It returns
-// the updates sorted by node name. Updates from the same node stay in order of arrival.
+// fillBuffer processes the updates that have arrived. First, the Byzantine nodes forge their
+// updates. Each update is then scaled down according to its staleness, and added to the sum in
+// a.buffer. fillBuffer returns the updates sorted by node name. Updates from the same node stay in
+// order of arrival.
 func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 	t := a.trial
 	slices.SortStableFunc(a.arrived,

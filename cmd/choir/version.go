@@ -50,8 +50,8 @@ type dependency struct {
 	Sum     string `json:"sum,omitempty"`
 }
 
-// Run prints the version, the platform and the kernels. The JSON output also lists the modules that
-// the binary was built from.
+// Run prints the version, the platform and which implementation of the numeric kernels is in use.
+// The JSON output also lists the modules that the binary was built from.
 func (c *versionCommand) Run(t *cli.Terminal) error {
 	if !c.JSON() {
 		_, err := fmt.Fprintf(t.Out, "choir %s %s/%s %s, protocol %d, kernels %s\n", version,

@@ -25,16 +25,16 @@ func (j *Job) stepsFor(r *Round) []int32 {
 // failed reports whether the masked sum of any group failed its integrity check, which suggests
 // that a node sent incorrect masks.
 //
-// After such a failure, the next round must not use adaptive quantisation. That encoding computes
-// the sum with a small modulus, so incorrect masks would be mistaken for an overflow. The whole
-// round would then be void.
+// After such a failure, the next round must not use adaptive quantisation. With adaptive
+// quantisation, the sum is computed with a small modulus and can overflow. Incorrect masks would be
+// mistaken for an overflow, which would make the whole round void.
 func (m *Masks) failed() bool {
 	return slices.ContainsFunc(m.Groups, func(g Group) bool { return g.Failed })
 }
 
 // updateSteps stores the quantisation step sizes for the job's next training round. The leader
-// proposes the new sizes when it closes round r. They are rejected if they differ from the sizes
-// used in r by more than a fixed factor. The sizes may be reset to nil only if r is masked.
+// proposes these sizes (`next`) when it closes round r. They are rejected if they differ from the
+// sizes used in r by more than a fixed factor. Only a masked round may clear the sizes.
 func (j *Job) updateSteps(r *Round, next []int32) error {
 	switch {
 	case r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN && len(next) > 0:

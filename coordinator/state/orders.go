@@ -78,9 +78,9 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	return nil
 }
 
-// SiftConfirmations filters the nodes' confirmations of erasure and recall orders. Like
-// audit.Orders.Sift, it returns those that are valid and not yet recorded. It also rejects
-// confirmations that need a newer protocol version than the one in force.
+// SiftConfirmations returns the confirmations of erasure and recall orders that are valid and not
+// yet recorded (see audit.Orders.Sift). It rejects any confirmation that needs a newer protocol
+// version than the federation uses.
 func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmation, error) {
 	var early error
 	batch = slices.DeleteFunc(slices.Clone(batch), func(c audit.Confirmation) bool {

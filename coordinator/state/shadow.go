@@ -10,8 +10,8 @@ import (
 )
 
 // Shadow is a rounded copy of a job's model. If the job uses the adaptive codec, nodes train from
-// this copy, because they can keep it up to date by downloading small patches instead of the whole
-// model. Tree models need no rounding, so their copy is the model itself. Shadow is zero if nodes
+// this copy. They keep it up to date by downloading small patches instead of the whole model. A
+// tree model needs no rounding, so its Shadow is the model itself. The zero value means that nodes
 // download the whole model in each round.
 type Shadow struct {
 	Blob Digest // blob of the rounded model's file
@@ -54,7 +54,7 @@ func lastFrom(chain []Difference, id Digest) int {
 	return -1
 }
 
-// Blobs returns the blobs of the rounded model and of its patches.
+// Blobs returns the digests of the rounded copy of the model and of the patches in Chain.
 func (s Shadow) Blobs() (ids []Digest) {
 	for _, d := range s.Chain {
 		ids = append(ids, d.Blob)

@@ -6,39 +6,49 @@
 // # Metrics
 //
 // [Evaluation] holds integer sums that can be aggregated exactly across nodes. [AUC], [LogLoss],
-// [RMSE] and similar functions need all predictions in one place. Classifier outputs are logits:
-// one per example for a binary label with targets 0 and 1, or one per class with class indexes as
-// targets. [Baseline] provides the predictions of a model that ignores its features.
+// [RMSE] and similar functions need all predictions in one place. [Baseline] provides the
+// predictions of a model that ignores its features.
 //
-// # Where two models are compared
+// Classifier outputs are logits. A binary label has one logit per example, and its targets are 0
+// and 1. A multiclass label has one logit per class, and its targets are class indexes.
 //
-// Each threshold z is a number of standard errors.
-//
-//   - A node votes against a candidate model in a review: [Comparison], z = 2
-//     (internal/eval/review).
-//   - A node rejects a release: Comparison, z = 3, or z = 1 while an earlier rejection is in force
-//     (node/internal/acceptance).
-//   - choir try selects a node's local model: Comparison, z = 1 (internal/workflow/tryout).
-//   - choir try reports its verdict: [ClusteredInterval], 95 %, with at least 5 clusters
-//     (internal/workflow/tryout).
-//   - A personal model selects its blend: [Sample.MeanAboveZero], z = 2 for the scale of the
-//     residual trees and 1.5 for the weight of the local trees (internal/predict/personal).
-//   - A canary is held back: [ProportionHigher], z = 2, with at least 5 events
-//     (coordinator/internal/canary).
-//   - A recurring job releases a model: [Moments.Exceeds], z = 0, or 1.5, -0.5 or -1 for a trial
-//     (coordinator/state, with the margins from internal/eval/review).
-//   - A variant passes its quality gate: [LossOfAUCWithin] and other limits, with no significance
-//     test (internal/eval/gate).
-//   - Early stopping selects the best round: a minimum gain, with no significance test
-//     (internal/eval/stopping).
-//   - A live metric has degraded relative to each node's median: z = 4.5 for the fleet and 5.5 for
-//     a single node (internal/eval/livequality).
-//
-// All callers of Comparison also require the mean loss to rise by 1 %; see review.Loss.MinEffect.
-//
-// The log loss of one row is capped at 64 nats in an Evaluation and in a review, at 16.1 in
-// personal models (a probability of 1e-7) and at 13.8 in choir replay (1e-6).
+// Evaluations and reviews cap the log loss of one row at 64 nats. Personal models cap it at 16.1
+// nats, which corresponds to a probability of 1e-7. `choir replay` caps it at 13.8 nats, or a
+// probability of 1e-6.
 //
 // Coordinators repeat decisions based on an Evaluation or on [Moments] when they replay the Raft
 // log, so the integer arithmetic of these two types must never change.
+//
+// # Where two models are compared
+//
+// [Comparison] tests whether one model has a higher loss than another. All its callers require a
+// difference of at least 1 % of the mean loss (see review.Loss.MinEffect). Each also requires a
+// number of standard errors:
+//
+//   - In a review, a node votes against a candidate model at 2 standard errors
+//     (internal/eval/review).
+//   - A node rejects a release at 3 standard errors. While an earlier rejection is in force, 1 is
+//     enough (node/internal/acceptance).
+//   - `choir try` selects a node's local model at 1 standard error (internal/workflow/tryout).
+//
+// Other decisions use other significance tests:
+//
+//   - `choir try` bases its verdict on a 95 % [ClusteredInterval], which needs at least 5 clusters
+//     (internal/workflow/tryout).
+//   - A personal model chooses how to combine its parts with [Sample.MeanAboveZero]. It requires 2
+//     standard errors when it scales the residual trees, and 1.5 when it weights the local trees
+//     (internal/predict/personal).
+//   - A canary is held back if [ProportionHigher] finds a difference of 2 standard errors. At least
+//     5 events are required (coordinator/internal/canary).
+//   - A recurring job uses [Moments.Exceeds] to decide whether to release a model
+//     (coordinator/state). The required margin is normally 0. A trial needs 1.5, -0.5 or -1
+//     standard errors, depending on its kind (internal/eval/review).
+//   - Live metrics are compared with each node's median. A drop is significant at 4.5 standard
+//     errors for all nodes together, and at 5.5 for a single node (internal/eval/livequality).
+//
+// Two decisions use no significance test:
+//
+//   - Quality gates apply fixed limits to a variant, such as [LossOfAUCWithin]
+//     (internal/eval/gate).
+//   - Early stopping requires a minimum gain (internal/eval/stopping).
 package eval

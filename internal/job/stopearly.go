@@ -9,8 +9,9 @@ import (
 type StopEarly struct {
 	// training ends after this many rounds without improvement; 0 means never
 	Patience uint32 `json:"patience,omitempty" yaml:"patience"`
-	// smallest improvement that counts, as a fraction of the metric, such as 0.001. If set, rounds
-	// are compared with a tolerance for noise; if 0, patience counts the rounds since the best one
+	// smallest relative gain that counts as an improvement, such as 0.001. A positive value also
+	// allows for noise when rounds are compared. With 0, any gain counts, and patience is measured
+	// from the best round
 	MinGain float64 `json:"min_gain,omitempty" yaml:"min_gain"`
 }
 

@@ -35,9 +35,9 @@ const list Code = "LIST"
 type Reason struct {
 	Code Code      `json:",omitempty"` // empty for plain text
 	Args []*Reason `json:",omitempty"` // plain texts, or the reasons that caused this one
-	// Text is the whole message of a reason that has no code. For a reason that was received or
-	// loaded, it is the sentence that came with the code. That sentence is shown if this version of
-	// choir does not recognise the code.
+	// Text is the whole message if the reason has no code. If the reason has a code and was
+	// received or loaded, Text is the sentence that was stored with the code. That sentence is
+	// shown if this version of choir does not recognise the code.
 	Text string `json:",omitempty"`
 }
 
@@ -112,8 +112,9 @@ func (r *Reason) Sentence() string {
 // reason's code.
 func (r *Reason) Err() error { return usererr.WithKind(errors.New(r.Sentence()), r.Code) }
 
-// Shorten returns a reason whose sentence has at most limit bytes. If it has to truncate the
-// sentence, it also drops the arguments, because they would reveal the truncated text.
+// Shorten returns a reason whose sentence has at most `limit` bytes. If it has to truncate the
+// sentence, it also drops the reason's arguments, because they would reveal the text that was cut
+// off.
 func (r *Reason) Shorten(limit int) *Reason {
 	text := r.Sentence()
 	if len(text) <= limit {

@@ -188,7 +188,7 @@ func (d *encoderConfig) readModules(folder fs.FS) error {
 	}
 	slices.Sort(modes)
 	d.Pooling = strings.TrimSuffix(strings.TrimSuffix(strings.Join(modes, " and "), "_tokens"),
-		"_sqrt_len") // mean_sqrt_len pooling differs from mean only in scale, so treat it as mean
+		"_sqrt_len") // "mean_sqrt_len" pooling differs from "mean" only in scale, so treat both alike
 	d.Pooling = cmp.Or(d.Pooling, "mean")
 	d.SkipPrompt = pooling["include_prompt"] == false
 	return nil

@@ -10,7 +10,8 @@ type Taps struct {
 	Rows, Columns     int // window size in pixels
 	Step              int // distance between windows
 	Width             int // distance between rows of the image
-	// distance between columns of the weights; the distance between their rows equals Channels
+	// WeightColumn is the distance between columns of the weights. The distance between rows of the
+	// weights is the `Channels` field.
 	WeightColumn int
 }
 

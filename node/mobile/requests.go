@@ -19,9 +19,10 @@ import (
 // and responses are the same as over HTTP.
 
 // AddRows atomically stores a batch of rows in a table. The rows are either JSON objects, one per
-// line, or CSV with a header. key is an idempotency key: a batch is stored only once per key. If
-// key is empty and the table has no key column, identical batches are treated as duplicates. The
-// result has the row counts, such as {"added": 2, …}.
+// line, or CSV with a header. The result has the row counts, such as {"added": 2, …}.
+//
+// The `key` argument is an idempotency key: a second batch with the same value is not stored. If
+// `key` is empty and the table has no key column, identical batches are treated as duplicates.
 func (n *Node) AddRows(table, rows, key string) (string, error) {
 	return n.post("table", table, "rows", rows, http.Header{"Idempotency-Key": {key}})
 }

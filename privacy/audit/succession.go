@@ -84,8 +84,8 @@ func (r *Succeeded) message(cluster string) []byte {
 }
 
 // Sign signs the digest of the old node's final privacy ledger with that node's key. The signature
-// also covers the name of the node that takes over the rows. A name can only ever be enrolled with
-// one key, so no other machine can use the signature.
+// also covers the name of the successor, the node that takes over the rows. No other machine can
+// enrol under that name, so only the successor can use the signature.
 func (r *Succeeded) Sign(cluster string, key ed25519.PrivateKey) {
 	r.Signature = seal.Sign(key, domainFinal, r.message(cluster))
 }
@@ -96,11 +96,11 @@ func (r *Succeeded) SignedBy(cluster string, key []byte) bool {
 	return seal.Verify(key, domainFinal, r.message(cluster), r.Signature)
 }
 
-// Check validates the record of a node that takes over another node's rows. If privacy budget was
-// spent on the rows, every other node that has them must be revoked, so that only the new node can
-// spend more. Both the coordinators and the verifier use this check.
+// Check validates the record that a node has taken over another node's rows. If privacy budget was
+// spent on the rows, all other nodes that hold them must be revoked. This ensures that only the new
+// node can spend more budget on them. Both the coordinators and the audit log verifier call Check.
 //
-// The member callback returns a node's key and whether the node is revoked. The key is nil if the
+// The `member` callback returns a node's key and whether the node is revoked. The key is nil if the
 // node never enrolled.
 func (r *Succeeded) Check(
 	cluster string, l Ledger, member func(node string) (key []byte, revoked bool),
@@ -156,11 +156,12 @@ func (h *history) succeed(r *Succeeded) error {
 // it inherited by restoring another node's rows.
 func (l Ledger) HasPaid(node string) bool { return l.total(node).jobs > 0 }
 
-// Holders returns the other nodes that have held the rows that a node (of.Node) is restoring. It
-// starts at the old node (of.From), and follows earlier restores in both directions.
+// Holders returns the other nodes that have held the rows that a node (of.Node) is restoring. The
+// search starts at the old node (of.From). It follows each earlier restore both from its old node
+// to its new node and back.
 //
-// Earlier restores with BasisUnspent are an exception. They are followed only from their old node
-// to their new node, and not at all if of.Basis is BasisFinal.
+// An earlier restore with BasisUnspent is followed only from its old node to its new node. If the
+// current restore has BasisFinal, such an earlier restore is ignored entirely.
 func (l Ledger) Holders(of Succession) []string {
 	nodes := []string{of.From}
 	add := func(node string) {
@@ -205,11 +206,12 @@ func (l *Ledger) inherit(s Succession) {
 	}
 }
 
-// inherited returns a copy of the account in which the successor has spent at least as much privacy
-// budget as the old node (`from`).
+// inherited returns a copy of the account in which the successor's privacy spending is raised to at
+// least that of the old node (`from`).
 //
-// The old node's last paid round (Paid.Last) is not copied. The successor cannot resend the old
-// node's update, so it must spend budget again if that round is retried.
+// The successor does not inherit Paid.Last, the last round on which the old node spent budget. If
+// that round is retried, the successor cannot resend the old node's update. It computes a new one,
+// and must spend budget on it.
 func (a Account) inherited(successor, from string) *Account {
 	a.Paid, a.Days = maps.Clone(a.Paid), maps.Clone(a.Days)
 	paid := a.Paid[successor]
@@ -226,9 +228,9 @@ func (a Account) inherited(successor, from string) *Account {
 	return &a
 }
 
-// MostOf returns the highest privacy spending of any of the given nodes, computed separately for
-// each day's rows. It also returns a sorted list of the jobs in which these nodes have spent
-// budget. That list omits jobs that read only a window of recent days.
+// MostOf returns the highest privacy spending among the given nodes. The maximum is taken
+// separately for each day's rows. MostOf also returns a sorted list of the jobs in which these
+// nodes have spent budget. The list omits jobs that read only a window of recent days.
 func (l Ledger) MostOf(nodes []string) (highest dp.Account, entered []string) {
 	for _, node := range nodes {
 		highest = highest.Max(l.Of(node))

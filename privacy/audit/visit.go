@@ -17,13 +17,13 @@ type visitor interface {
 	uint8(*uint8)
 	int(*int64)
 	bool(*bool)
-	// length visits the length of a list. When encoding, it writes n and returns n. When decoding,
-	// it returns the length that it read.
+	// `length` encodes or decodes the length of a list. When encoding, it writes n and returns n.
+	// When decoding, it returns the length that it read.
 	length(n int) int
 	// failed reports whether decoding has failed. After a failure, all fields decode as empty.
 	failed() bool
-	// more reports whether an optional field follows at the end of a value. When encoding, the
-	// caller knows this, and `more` just returns its argument. When decoding, it reports whether
+	// `more` reports whether an optional field follows at the end of a value. When encoding, it
+	// returns its argument, which says whether the field is set. When decoding, it reports whether
 	// any bytes remain.
 	more(has bool) bool
 	// fail makes decoding fail with the given reason. It is used to reject a non-canonical

@@ -6,9 +6,9 @@ import "slices"
 // in no circle. A trust circle is a set of nodes that are connected by pinning each other as
 // trusted peers. Each circle lists its nodes in breadth-first order.
 //
-// A node may pin no peers but be pinned by others. It then joins the first circle in which a member
-// pins it. Merging two circles requires pins in both directions, so a single node owner cannot
-// merge them.
+// A node that pins no peers itself joins the first circle that has a member who pins it. Two
+// circles merge only if there are pins in both directions, so a single node owner cannot merge
+// them.
 func circlesOf(all []*candidate) (circles [][]*candidate, rest []*candidate) {
 	free := make(map[uint64]*candidate, len(all))
 	for _, c := range all {

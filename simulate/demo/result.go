@@ -29,7 +29,7 @@ type DemoResult struct {
 	Privacy      *Privacy       `json:"privacy,omitempty"`
 	Masks        *Masks         `json:"masks,omitempty"`
 
-	About    *Description `json:"-"` // the demo that ran
+	About    *Description `json:"-"` // description of the demo that produced this result
 	Trained  []Training   `json:"-"` // metrics of the federated, local and pooled models
 	Learning []Learnt     `json:"-"` // learning curve, from the untrained to the final model
 	Outputs  []Output     `json:"-"` // outputs of the example prediction
@@ -89,7 +89,7 @@ func (r *DemoResult) fillLegacyFields() {
 	}
 }
 
-// description returns the demo that ran.
+// description returns the Description of the demo that produced r.
 func (r *DemoResult) description() *Description { return cmp.Or(r.About, descriptions[0]) }
 
 // SumsGap returns a sentence that states the approximation error of the primary metric. The error

@@ -15,16 +15,16 @@ import (
 )
 
 // A recurring job often recovers by itself, so it normally raises an alert only after minFailedRuns
-// consecutive failed runs. If the next retry is more than quickRetry away, as it is for a private
-// job, the alert is raised after fewer failures.
+// consecutive failed runs. However, one failed run is enough if the job waits longer than
+// quickRetry before it retries, as a private job does.
 const (
 	minFailedRuns = 3
 	quickRetry    = 5 * time.Minute
 )
 
-// checkJob raises the alerts for a job. There is at most one alert each about the job's progress, a
-// pending change to its settings, and its schema. Further alerts list the nodes that the job
-// excludes. A job that a person has paused, stopped or halted raises no alerts.
+// checkJob raises the alerts for a job. It raises at most one alert on each of these topics: the
+// job's progress, a pending change to its settings, and its schema. Further alerts list the nodes
+// that the job excludes. A job that a person has paused, stopped or halted raises no alerts.
 func (a *assessor) checkJob(j *state.Job) {
 	s, spec := a.State, j.MustSpec()
 	if j.IsQuery() {
@@ -129,16 +129,16 @@ func (a *assessor) reasonSuffix(j *state.Job) string {
 	return ""
 }
 
-// dueSince returns the time since which a job has been overdue, in Unix milliseconds, or 0 if that
-// is unknown. It is the later of two times:
+// dueSince returns the time at which a job became overdue, in Unix milliseconds, or 0 if that is
+// unknown. It is the later of two times:
 //
-//   - When the job's oldest unfinished run was due. The first run has no due time, so it uses the
-//     time of its latest round.
-//   - When a person last started or resumed the job.
+//   - The due time of the job's oldest unfinished run. A job's first run has no due time, so the
+//     time of its latest round is used instead.
+//   - The time at which a person last started or resumed the job.
 func (a *assessor) dueSince(j *state.Job) int64 {
 	moved := a.Dates.progressed[j.Name]
-	// The audit log records only the day of the latest round, so assume that the round closed at
-	// the end of that day.
+	// The audit log records the date of the job's latest round, but not the time. Assume that the
+	// round closed at the end of that day.
 	if moved > 0 {
 		moved += day.Milliseconds() - moved%day.Milliseconds()
 	}

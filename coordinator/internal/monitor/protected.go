@@ -84,8 +84,8 @@ func (a *assessor) redact(n Node) {
 	for _, m := range n.Report.GetModels() {
 		held[m.Model] = m.Version
 		if m.VerifiedOnly && c.Withheld == "" {
-			// A node with protected rows sends this same text as its reason. The two texts must
-			// match, because nodes are counted per reason text.
+			// This text must match the reason that a node with protected rows sends itself, because
+			// the status groups nodes by the text of their reason.
 			c.Withheld = "its rows are protected"
 		}
 	}
@@ -97,8 +97,8 @@ func (a *assessor) redact(n Node) {
 		func(m *choirv1.ModelCondition) bool { return a.isProtected(m.Model, held[m.Model]) })
 }
 
-// isProtected is a cached version of the package-level function with the same name. Caching helps
-// because most nodes hold the same releases.
+// isProtected calls the package-level function isProtected and caches the result. Caching helps
+// because most nodes have the same releases installed.
 func (a *assessor) isProtected(model string, held uint64) bool {
 	protected, known := a.protected[release{model, held}]
 	if !known {

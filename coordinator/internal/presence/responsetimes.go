@@ -82,7 +82,7 @@ func (p *responseTimes) waitLimit(
 	return min(limit, duration)
 }
 
-// of returns a node's last response time, or 0 if it is unknown.
+// of returns a node's last response time for the given step, or 0 if it is unknown.
 func (p *responseTimes) of(step timedStep, node string) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

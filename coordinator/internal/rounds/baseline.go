@@ -11,8 +11,8 @@ import (
 )
 
 // FirstBaseline checks whether a new recurring job's models can be compared with the currently
-// served release. It also checks whether the job can continue training from that release. If so, it
-// makes the release the starting model in spec, unless spec already has one.
+// served release. If the job can continue training from that release and `spec` has no starting
+// model, FirstBaseline also makes the release the starting model.
 func (rs *Rounds) FirstBaseline(
 	ctx context.Context, spec *choirv1.JobSpec,
 ) (*choirv1.Baseline, error) {
@@ -38,13 +38,13 @@ func (rs *Rounds) FirstBaseline(
 }
 
 // baseline checks whether a recurring job's models can be compared with the currently served
-// release. It also checks whether the job can continue training from that release. If so, it stores
-// the release's parameters and statistics as the job's starting model. It returns nil if no release
-// is served.
+// release. If the job can continue training from that release, baseline also stores the release's
+// parameters and statistics as the job's starting model. It returns nil if no release is served.
 //
-// `updated` is true if the job's settings have been changed. A release with an older schema is
-// comparable only in that case. A private job is compared with a non-private release only if the
-// job explicitly starts from a non-private release.
+// The `updated` argument is true if the job's settings have been changed. Only an updated job can
+// be compared with a release that has an older schema.
+//
+// A private job is not compared with non-private releases, unless it explicitly starts from one.
 func (rs *Rounds) baseline(
 	ctx context.Context, p *ParsedJob, updated bool,
 ) (*choirv1.Baseline, error) {

@@ -85,8 +85,9 @@ func (m maskedAggregation) gatherStep(
 	return m.gather(ctx, m.job, r, q)
 }
 
-// fixGroups runs the first step of a masked round. It waits for the nodes' public keys until enough
-// nodes can be placed in groups to reach the round's goal. It then commits the groups.
+// fixGroups runs the first step of a masked round. It collects the nodes' public keys and divides
+// these nodes into groups. It stops waiting for keys once the groups have enough members to reach
+// the round's goal. It then commits the groups.
 func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error {
 	minCohort, enough := int(m.spec.MinimumCohort), false
 	end, err := m.gatherStep(ctx, r, stepRequest{nodes: r.Cohort,
@@ -327,8 +328,8 @@ func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 }
 
 // gatherGroups waits until each group i has sent needs[i] responses. It gives up on a group that
-// can no longer reach that number. Until the nodes have uploaded their updates, it also waits for a
-// group's remaining members, because each of them can still add an update to the sum.
+// can no longer reach that number. In the steps up to and including the upload of updates, it also
+// waits for a group's other members, because their updates can still be added to the sum.
 func (m maskedAggregation) gatherGroups(
 	ctx context.Context, r *state.Round, needs []int, limit time.Duration,
 ) (gatherResult, error) {
@@ -340,9 +341,9 @@ func (m maskedAggregation) gatherGroups(
 		}
 	}
 	q.evaluate = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
-		// Collect the nodes that delay the round, so that the job's status can list them. For
-		// groups that can still succeed, `missing` holds the members that have not responded. For
-		// the other groups, `lost` holds the members that have dropped out.
+		// Collect the nodes that delay the round, so that the job's status can list them. `missing`
+		// holds the unresponsive members of groups that can still succeed. `lost` holds the members
+		// that have dropped out of groups that can no longer succeed.
 		var missing, lost []string
 		enough = true
 		isSilent, isPending, viable := setOf(silent), setOf(pending), 0
@@ -378,9 +379,10 @@ func setOf(names []string) map[string]bool {
 }
 
 // tooFewBeforeCharge returns the error that abandons a masked attempt because too few nodes
-// responded. Use it only before the attempt has spent any privacy budget. If the round needs every
-// member of its fixed sets, the job waits for the missing members, and the attempt does not count
-// towards the max_attempts limit.
+// responded. Use it only before the attempt has spent any privacy budget.
+//
+// Some rounds need every member of the job's fixed sets. In such a round, the error makes the job
+// wait for the missing members, and the attempt does not count towards the max_attempts limit.
 func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) error {
 	err := m.tooFewError(ctx, have+m.missingClause())
 	if len(m.fixedSets()) > 0 {
@@ -409,10 +411,11 @@ func firstNames(nodes []string) string {
 	return strings.Join(nodes, ", ")
 }
 
-// checkUnused returns an error that skips the round if an invited node reports that it has already
-// helped to unmask this round. This can happen when the federation was restored from a backup that
-// lacks the round's result. If the round were repeated without that node, the difference between
-// the two sums would reveal the node's update.
+// checkUnused checks whether an invited node reports that it has already helped to unmask this
+// round. This can happen after the federation was restored from a backup that lacks the round's
+// result. checkUnused then returns an error that makes the job skip the round. Repeating the round
+// without that node would be unsafe, because the difference between the two sums would reveal the
+// node's update.
 func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	s := m.Replica.State()
 	if j := s.Jobs[m.job]; j == nil || j.Past == 0 {

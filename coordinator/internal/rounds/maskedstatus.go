@@ -15,8 +15,8 @@ import (
 )
 
 // maskingReports holds the progress of each job's masked rounds, such as the current step and the
-// missing nodes, for the job's status. Only the leader records it, so it may date from the last
-// time that this coordinator was the leader. The zero value is ready to use.
+// missing nodes. The job's status shows this progress. A coordinator records it only while it is
+// the leader, so it may be out of date. The zero value is ready to use.
 type maskingReports struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]*stepReport
@@ -28,9 +28,9 @@ type stepReport struct {
 	// `validates` maps each node's name to whether the node has validation rows. A node reports
 	// this together with its public keys at the start of a masked round.
 	validates map[string]bool
-	// `silenced` is true if a round had no evaluation because participating nodes sent none, and
-	// not because nodes were missing. The explanation (MaskingReport.Evaluations) then stays in the
-	// job's status until the next training round.
+	// `silenced` is true if a round had no evaluation although its nodes were present, because they
+	// sent no evaluations. The job's status then keeps showing the explanation
+	// (MaskingReport.Evaluations) until the next training round.
 	silenced bool
 }
 
@@ -89,9 +89,9 @@ func (rs *Rounds) MaskingReport(job string) *choirv1.MaskingReport {
 		Evaluations: r.Evaluations}
 }
 
-// explainZeros adds an explanation to the job's status if any masking groups send zeros instead of
-// their evaluations. A group does so if too few of its nodes have validation rows to conceal an
-// individual node's result.
+// explainZeros adds an explanation to the job's status if any secure aggregation group sends zeros
+// instead of its evaluations. A group sends zeros if only a few of its nodes have validation rows,
+// because the sum could then reveal one node's result.
 func (m maskedAggregation) explainZeros(ctx context.Context, r *state.Round) {
 	k, err := m.setup.fixedKeys(ctx, r)
 	if err != nil || r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || r.Masks.Apart() {

@@ -21,9 +21,9 @@ type Set struct {
 	// (0 or 1), or the next id in a sequence.
 	Y     []float32
 	Input []int // shape of one example in X: [features], [ids], or [height, width, channels]
-	// Targets is the number of values in Y per example. It is 1, or the number of time steps if
-	// each step has a target. It is 0 for ranking losses, which need no targets because they only
-	// use values in X.
+	// `Targets` is the number of values in Y per example. It is normally 1. If each time step has a
+	// target, it is the number of time steps. It is 0 for a ranking loss, which is computed from X
+	// alone.
 	Targets int
 	Classes int // number of classes (targets are 0 to Classes-1); 1 for a binary target
 }

@@ -14,8 +14,8 @@ import (
 // target holds the label of each sampled row as a vector with one non-zero entry. A class is
 // one-hot encoded. For a numeric label, entry 0 holds the label's normalised rank.
 type target struct {
-	// class holds, for each row, the index of the label vector's non-zero entry. The index is -1 if
-	// the row has no label.
+	// Each row's label is a vector with one non-zero entry. `class` holds the index of that entry
+	// for each row, or -1 if the row has no label.
 	class []int
 	value []float64
 	sums  []float64 // sums is the sum of the label vectors of all rows, indexed by class.
@@ -101,9 +101,9 @@ func numberGroups(numbers []float64) []int {
 // minSampleRows is the minimum sample size for computing statistics about a column.
 const minSampleRows = 20
 
-// explainedBy returns the fraction of the label's variance that a column explains: R² of ranks for
-// a numeric label, or the Brier skill score for classes. It also tests whether the mere presence of
-// a value predicts the label, as it does for a column such as a refund date.
+// explainedBy returns the fraction of the label's variance that a column explains. This is the R²
+// of the ranks for a numeric label, and the Brier skill score for classes. The result is also high
+// if the mere presence of a value predicts the label, as with a refund date.
 func (t *target) explainedBy(p *profile) float64 {
 	if t.rows < minSampleRows {
 		return 0
@@ -124,10 +124,10 @@ func (t *target) explainedBy(p *profile) float64 {
 	return max(t.explained(present, .1), t.explained(groups, .1), t.explained(groups, 10))
 }
 
-// explained returns the fraction of the label's variance that leave-one-out target encoding
-// explains. Each row is predicted by the mean label of the other rows in its group, so a column of
-// unique values explains nothing. Group means are smoothed towards the overall mean, which has the
-// weight of `prior` rows.
+// explained returns the fraction of the label's variance that is explained by dividing the rows
+// into the given groups. Each row is predicted by the mean label of the other rows in its group
+// (leave-one-out target encoding). A column of unique values therefore explains nothing. For
+// smoothing, each group also gets `prior` imaginary rows whose label is the overall mean.
 func (t *target) explained(groups []int, prior float64) float64 {
 	// A group summarises the rows that share a value or bin. Let S be the sum of their label
 	// vectors, and M the mean label vector of all rows. `square` is the dot product S·S, and

@@ -16,15 +16,16 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// A single invalid cell such as "tbd" should not make a price column unusable, and a typo such as
-// "yse" should not add a third class to the label. Such cells are called outliers, and are ignored
-// when a schema is inferred from several files. The table then treats their values as missing-value
-// markers, also in later imports. If the same value is valid elsewhere in the file, the rows with
-// the outlier are skipped instead.
+// A single invalid cell such as "tbd" should not make a price column unusable. Likewise, a typo
+// such as "yse" should not add a third class to the label. Such cells are called outliers, and are
+// ignored when a schema is inferred from several files.
+//
+// Imports then read an outlier's text as a missing value. This is not possible if the same text is
+// valid elsewhere in the file. In that case, imports skip the outlier's row.
 
 const (
-	// A column may have one invalid cell (outlier) per valuesPerOutlier values. One outlier is
-	// always tolerated, even in a shorter column.
+	// valuesPerOutlier limits the number of invalid cells (outliers) in a column to one in 100
+	// values. A column with fewer values may still have one outlier.
 	valuesPerOutlier    = 100
 	minValues           = 10 // minimum number of values needed to determine a column's kind
 	maxMissingWordBytes = 30 // maximum length of a missing-value marker
@@ -129,8 +130,8 @@ func (e *nodeFile) unreadable(p *profile, kind schemas.Kind, want string) *outli
 }
 
 // misfits returns the cells of a column for which the `fits` callback returns false. It returns nil
-// if there are none, or too many to be isolated mistakes. If the column has many distinct values,
-// misfits tolerates more cells that hold a word such as "tbd".
+// if there are none, or too many to be isolated mistakes. In a column with many distinct values,
+// this limit is higher for cells that hold a word such as "tbd".
 func (e *nodeFile) misfits(p *profile, want string, fits func(string) bool) *outliers {
 	s := &outliers{column: p.name, want: want, rows: map[string][]int{}}
 	next, all, unusual, few := p.recorded.reader(), 0, 0, max(1, p.values/valuesPerOutlier)

@@ -13,8 +13,8 @@ import (
 )
 
 // An import reads a file in one pass, so it must reject numbers and dates whose format is
-// ambiguous. Drafting a schema is different, because all values are read first. The unambiguous
-// values then often reveal the format.
+// ambiguous. Schema inference, in contrast, reads all values first. It can therefore often deduce a
+// column's format from the values that are unambiguous.
 
 // dateOrders counts the dates that are unambiguously day-first or month-first.
 type dateOrders struct{ dayFirst, monthFirst int }

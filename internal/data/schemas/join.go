@@ -3,12 +3,14 @@ package schemas
 import "slices"
 
 // Join merges s with a table's current schema (`held`). This lets a user keep using the original
-// schema file after the table has grown.
+// schema file after imports have extended the table's schema. It returns two schemas:
 //
-// The result `joined` is s plus the categories, ranges, key columns and other columns that the
-// table has gained. The result `older` is the table's schema, but with the `Open` and `LongTail`
-// settings of s. Changing these two settings is safe, because stored values do not depend on them.
-// If the schemas are compatible, `joined` is a backward-compatible extension of `older` (see
+//   - `joined` is s plus the categories, ranges, key columns and other columns that the table has
+//     gained.
+//   - `older` is the table's schema, but with the `Open` and `LongTail` settings of s. Changing
+//     these two settings is safe, because stored values do not depend on them.
+//
+// If s is compatible with the table, `joined` is a backward-compatible extension of `older` (see
 // Covers).
 func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	out, was := *s, *held
@@ -51,9 +53,10 @@ func (s *Schema) mayRename(held *Schema) bool {
 	return beyond(s, held) && beyond(held, s)
 }
 
-// join merges column c of s with the table's existing column of the same name (`old`). It returns
-// c, extended by the categories, range and `Key` setting of `old`. It also copies the `Open` and
-// `LongTail` settings of c to `old`.
+// join merges column c of schema s with `old`, the table's existing column of the same name. The
+// result is a copy of c that also has the categories, range and `Key` setting of the existing
+// column. join also modifies the existing column: its `Open` and `LongTail` settings become those
+// of c.
 func (s *Schema) join(c Column, old *Column) Column {
 	if c.Kind != old.Kind || c.Hashed != old.Hashed || c.named() != old.named() {
 		return c
@@ -74,9 +77,10 @@ func (s *Schema) join(c Column, old *Column) Column {
 	return c
 }
 
-// wordsBeyond returns the categories of c that the table's existing column (`old`) lacks. If the
-// schema sets `Grow`, a category that differs from an existing one only in case or whitespace is
-// not returned. It is returned, however, if c lists both spellings.
+// wordsBeyond returns the categories of column c that the table's existing column (`old`) lacks. If
+// the schema's `Grow` setting is on, differences in case and whitespace are ignored. The exception
+// is a column c that lists both the existing spelling and a new one; the new spelling is then
+// returned.
 func (s *Schema) wordsBeyond(c, old *Column) []string {
 	known, listed, folded := old.words(), c.words(), map[string]bool{}
 	for word := range known {

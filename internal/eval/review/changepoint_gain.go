@@ -6,15 +6,15 @@ import (
 	"choir.example/internal/eval"
 )
 
-// gainChangePoint detects concept drift by comparing a run's best model (winner) with the served
+// gainChangePoint detects concept drift by comparing a run's best model (`winner`) with the served
 // model. It reports whether the best model's advantage is significantly larger on newer rows than
 // on older rows. If so, it also returns the index of the oldest age band among those newer rows.
 // Age bands are ordered newest first, and bands after the index `last` are ignored.
 //
-// This finds drift that lossChangePoint misses. In a small federation, one day has too few rows for
-// a change in the loss to be significant. By the time there are enough rows, retraining has reduced
-// the change. However, a model that improves only on new rows is itself evidence of drift. The
-// difference between two models' losses on the same row is also much less noisy than either loss.
+// This test finds drift that lossChangePoint misses in a small federation. There, it takes several
+// days to collect enough rows for a rise in the loss to be significant. By then, retraining has
+// lowered the loss again. Comparing two models is more sensitive, because the difference between
+// their losses on the same row is much less noisy than either loss.
 func gainChangePoint(served, winner Model, last int) (band int, ok bool) {
 	bands := min(last+1, len(served.Ages), len(winner.Ages))
 	var all, newer lossPair
@@ -58,12 +58,12 @@ func (p lossPair) comparable() bool {
 func (p lossPair) gain() float64 { return p.served.Mean() - p.winner.Mean() }
 
 // variance estimates the variance of p.gain(), the difference between the two models' mean losses.
-// The argument holds statistics of the per-row loss differences. They cover all validation rows,
-// because nodes do not report them for each age band.
 //
-// p covers only some of those rows. If one of its rows has a large loss difference, the overall
-// statistics underestimate the variance. The estimate therefore has a lower bound, which follows
-// from the inequality sd(a-b) ≥ |sd(a) - sd(b)| for standard deviations.
+// The `evaluated` argument holds statistics of the per-row loss differences. Nodes report these
+// statistics only for all validation rows together, whereas p covers only some age bands. They
+// therefore underestimate the variance if a row in these bands has a large loss difference. To
+// limit this error, the estimate has a lower bound, derived from the inequality sd(a-b) ≥ |sd(a) -
+// sd(b)| for standard deviations.
 func (p lossPair) variance(evaluated eval.Moments) float64 {
 	minStdDev := math.Sqrt(p.served.Variance()) - math.Sqrt(p.winner.Variance())
 	return max(evaluated.Variance(), minStdDev*minStdDev) / float64(p.served.Count)

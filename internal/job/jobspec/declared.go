@@ -28,9 +28,9 @@ type Declared struct {
 	// LeastEvaluated is the minimum number of nodes that must have evaluated at least one example
 	// before the sum of their evaluations is published.
 	LeastEvaluated int64
-	// These two flags tell on which rows the quality gates compare variants. NodesEvaluate means
-	// the nodes' own rows, and Synthetic means synthetic rows. Both are false if the job has public
-	// validation rows.
+	// These two flags say which rows the quality gates use to compare variants. `NodesEvaluate`
+	// selects the nodes' own rows, and `Synthetic` selects synthetic rows. Both are false if the
+	// job has public validation rows.
 	NodesEvaluate, Synthetic bool
 	Masks                    mechanism.Masks
 	// FixedGroups is true if the job's secure aggregation groups must keep their members. Once a
@@ -59,8 +59,8 @@ func (d Declared) Since(began uint64) Declared {
 }
 
 // protection describes a job's differential privacy mechanism. It is a copy of mechanism.Kind
-// without the function fields. Those fields would make it impossible to compare two replicated
-// states, because Go cannot compare functions.
+// without the fields of function type. They are omitted because replicated states must be
+// comparable, and Go cannot compare functions.
 type protection struct {
 	Part         capability.Part
 	Noise, Start string
@@ -106,8 +106,8 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	return d
 }
 
-// familyOf returns the capabilities that model family f has in the given job. An imported model
-// also supports compression, because choir has access to its weights.
+// familyOf returns the capabilities that model family f has in the given job. If the job's model is
+// imported, they include compression, because choir has access to the model's weights.
 func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 	p := family.Part(f)
 	if spec.GetImported() {
@@ -117,8 +117,9 @@ func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 }
 
 // Repeats reports whether nodes would send the same values again if a round were repeated under a
-// different round number. This matters for secure aggregation. If a node participated in only one
-// of the two rounds, the difference between their sums would reveal its update.
+// different round number. Such a repetition is dangerous for secure aggregation. If one node took
+// part in the original round but not in the repetition, or vice versa, subtracting the two sums
+// would reveal its update.
 func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
 	return d.deterministic || d.sendsNoGradients(kind, round)
 }
@@ -139,9 +140,10 @@ func (d Declared) Guarded() bool { return d.Masks.On || d.Privacy.Protects() }
 // that it computes.
 func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() }
 
-// WholeGroups applies to a masked job that has fixed sets of nodes. It reports whether each secure
-// aggregation group in the given round must be exactly one of those sets. If it returns false, a
-// group may contain several sets, and only the evaluations are summed separately for each set.
+// WholeGroups reports whether each secure aggregation group in the given round must consist of
+// exactly one fixed set of nodes. If the result is false, a group may contain several fixed sets.
+// Its updates are then summed together, but its evaluations are still summed per set. WholeGroups
+// applies only to masked jobs that have fixed sets.
 func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
 	return d.FixedGroups || d.sendsNoGradients(kind, round)
 }
@@ -149,20 +151,22 @@ func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
 // Check verifies that the job's model family and privacy protection support the given settings. It
 // returns an error for the first unsupported setting.
 func (d Declared) Check(settings ...capability.Part) error {
-	// The privacy mechanism has requirements of its own, but they can be checked only against a
-	// compiled model, which is not available here. Clear them so that they are skipped.
+	// Skip the privacy mechanism's own requirements. Checking them needs a compiled model, which is
+	// not available here.
 	d.Protection.Part.Needs = 0
 	return capability.Check(append(settings, d.Family, d.Protection.Part)...)
 }
 
-// WithoutSchema is passed to a capability check when a job would release a model that has no
-// schema. The check succeeds only for a model with an external trainer.
+// WithoutSchema represents the requirement for releasing a model that has no schema: the model must
+// have an external trainer. Pass it to Declared.Check.
 var WithoutSchema = capability.Part{Key: "schema", Name: "a release without a schema",
 	Needs: capability.Trainer, Instead: "set schema to a schema file"}
 
-// Evaluated returns the capabilities needed by the job settings that rely on evaluating models,
-// such as `canary` and `stop_early`. Pass the result to Check. The result for a given job must
-// never change, because coordinators use it to accept or reject jobs when they replay the Raft log.
+// Evaluated returns the capabilities that a job needs for its settings that evaluate models, such
+// as `canary` and `stop_early`. Pass the result to Check.
+//
+// The result for a given job must be the same in all versions of choir. Coordinators use it to
+// accept or reject jobs when they replay the Raft log.
 func (d Declared) Evaluated(spec *choirv1.JobSpec) []capability.Part {
 	best := capability.Setting("release", ReleasesBest(spec), capability.Evaluations)
 	best.Name = "release: best"

@@ -7,12 +7,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// InitialModel returns the model that a job starts from. It takes the parameters from `given`, or
-// initialises them from the job's seed if `given` is nil.
+// InitialModel returns the model that a job starts from. It takes the parameters from the `given`
+// model. If that is nil, it initialises them from the job's seed.
 //
-// A model for tabular data also includes the schema and the federated statistics t. Multiclass
-// models for protocol version 1 omit both, because nodes of that version could not read them
-// otherwise.
+// A model for tabular data also includes the schema and the federated statistics (t). The exception
+// is a multiclass model for protocol version 1, because nodes of that version cannot read a
+// multiclass model that includes them.
 func (j Job) InitialModel(
 	spec *choirv1.JobSpec, t *schemas.Statistics, given *model.Model,
 ) *model.Model {

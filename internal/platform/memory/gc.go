@@ -25,9 +25,9 @@ func Release(bytes int) {
 const minHeapGrowth = 16 << 20
 
 // PaceGC makes the garbage collector run more often while most of the heap is pointer-free data,
-// such as model parameters. By default Go lets garbage grow to the size of the live heap, assuming
-// that the cost of a collection is proportional to that size. Pointer-free data is never scanned,
-// so more frequent collections are cheap. Setting the GOGC environment variable disables PaceGC.
+// such as model parameters. Such data is never scanned, so the extra collections are cheap. Without
+// PaceGC, Go lets garbage grow to the size of the live heap. Setting the GOGC environment variable
+// disables PaceGC.
 func PaceGC() {
 	if os.Getenv("GOGC") == "" {
 		paceAfterCollection(100)
@@ -48,8 +48,8 @@ func paceAfterCollection(percent int) {
 	}, percent)
 }
 
-// gcPercent returns the GOGC percentage to use, given the live heap size and the number of those
-// bytes that the collector must scan.
+// gcPercent returns the GOGC percentage to use. `live` is the size of the live heap in bytes.
+// `scanned` is the part of it that the garbage collector must scan.
 func gcPercent(live, scanned uint64) int {
 	return int(min(max(100*max(4*scanned, minHeapGrowth)/max(live, 1), 4), 100))
 }

@@ -5,9 +5,10 @@ import (
 	"strconv"
 )
 
-// Metric formats a model metric, such as an AUC or a loss, with three decimals: 0.822. Values below
-// 0.01 in magnitude keep two significant digits (0.0069), so only zero reads 0.000. Values from 100
-// have one decimal, and values from 1000 have none. Extreme values use an exponent.
+// Metric formats a model metric, such as an AUC or a loss. It normally uses three decimals (0.822).
+// A value below 0.01 in magnitude keeps two significant digits (0.0069), so only zero is printed as
+// 0.000. Values of 100 or more have one decimal, and values of 1000 or more have none. Extreme
+// values use an exponent.
 func Metric(v float64) string { return metric(v, 0) }
 
 // SignedMetric is like Metric but also prints a plus sign, for gains. Zero has no sign.
@@ -39,12 +40,12 @@ func metric(v float64, extra int) string {
 	decimals := 3
 	switch size := math.Abs(v); {
 	case size == 0:
-		v = 0 // drops the sign of negative zero
+		v = 0 // turns -0 into 0, so that no minus sign is printed
 	case size < 1e-6 || size >= 1e12:
 		return strconv.FormatFloat(v, 'e', 1+extra, 64)
 	case size < 0.01:
-		// Add decimals until two significant digits are shown. The loop starts at 0.00995 rather
-		// than 0.01, because 0.00995 rounds to 0.010, which already has two significant digits.
+		// Add decimals until two significant digits are shown. The first limit is 0.00995 rather
+		// than 0.01, because values between the two round to 0.010 and need no extra decimal.
 		for limit := 0.00995; size < limit; limit /= 10 {
 			decimals++
 		}

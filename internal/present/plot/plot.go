@@ -97,7 +97,8 @@ func (l Line) band() (ps [][2]float64) {
 // large that the difference between two of them could overflow.
 func drawable(v float64) bool { return math.Abs(v) < 1e300 }
 
-// Mark is a labelled vertical line at X. It is omitted if X is outside the range of the lines.
+// Mark is a labelled vertical line at X. It is omitted if X is outside the range of the chart's
+// data.
 type Mark struct {
 	X    float64
 	Text string
@@ -126,9 +127,9 @@ const shapeStyle = `.chart .axis{stroke:var(--rule);fill:none}
 .chart .level{stroke-width:1.5;stroke-dasharray:6 4}.chart .tick{stroke:var(--ink)}
 .chart .mark{stroke:var(--bad);stroke-dasharray:4 3}.chart .marktext{fill:var(--bad);paint-order:stroke;stroke:var(--card);stroke-width:3px}`
 
-// The size of a chart in SVG user units, excluding the legend, and the margins for its axes. A page
-// scales a chart to the available width; at this size the text is still readable on a phone that is
-// 360 pixels wide.
+// These constants give the size of a chart without its legend, and the margins for its axes, in SVG
+// user units. A page scales a chart to the available width. The size is chosen so that the text is
+// still readable on a phone that is 360 pixels wide.
 const (
 	width, height            = 400.0, 230.0
 	left, right, top, bottom = 52.0, 12.0, 34.0, 40.0
@@ -216,9 +217,9 @@ func (c Chart) legend() (es []legendEntry) {
 	return es
 }
 
-// colour returns the colour index of the i-th line, counting the data lines first and then the
-// reference lines (Level). A chart with at most three lines in total uses only the first three
-// colours, because its page might define no others.
+// colour returns the colour index of the i-th line. The data lines are numbered first, followed by
+// the reference lines (c.Levels). A chart with at most three lines in total uses only the first
+// three colours, because the page's style sheet might define only these.
 func (c Chart) colour(i int) int {
 	if len(c.Lines)+len(c.Levels) <= 3 {
 		return i % 3
@@ -289,8 +290,8 @@ func (t Ticks) draw(b *strings.Builder, x scale) {
 				height-bottom-tickHeight, height-bottom)
 		}
 	}
-	// Labels are placed from right to left. `free` is the x position at which the remaining free
-	// space ends.
+	// Labels are placed from right to left. Each label must end to the left of the x position
+	// `free`, so that it does not overlap the previous one.
 	free := width
 	for i := min(len(t.X), len(t.Labels)) - 1; i >= 0; i-- {
 		half := digitWidth * float64(len(t.Labels[i])) / 2

@@ -59,9 +59,10 @@ func (m *cachedModel) hasFile(file string) bool {
 	return m.commit != "" && exists(filepath.Join(m.snapshot(), file))
 }
 
-// readRef sets m.commit from the model name or the cache, if possible. It keeps the cached commit
-// even if some of the model's files are missing. Python programs may share the cache, and a
-// different commit would hide the files that they have already downloaded.
+// readRef sets m.commit to the commit given in the model name, or else to the one recorded in the
+// cache, if any. It uses the recorded commit even if some of the model's files are missing. Python
+// programs may share the cache, and switching to another commit would hide the files that they have
+// downloaded.
 func (m *cachedModel) readRef() error {
 	if commitPattern.MatchString(m.revision) {
 		m.commit = m.revision
@@ -82,8 +83,9 @@ func (m *cachedModel) readRef() error {
 func (m *cachedModel) isUsable() bool {
 	hasTokeniser := m.hasFile(tokenizerFile) ||
 		m.hasFile(vocabularyFile) && !isBrokenLink(filepath.Join(m.snapshot(), tokenizerFile))
-	// textencoder.Check detects a missing pooling configuration. sentence-transformers downloads
-	// that file last, so an interrupted download may lack only that file.
+	// Call textencoder.Check to detect a missing pooling configuration file. The
+	// sentence-transformers library downloads that file last, so after an interrupted download it
+	// may be the only file missing.
 	return hasTokeniser && m.hasFile("config.json") && m.hasFile("modules.json") &&
 		m.hasFile(weightsFile) &&
 		!errors.Is(textencoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
@@ -173,9 +175,9 @@ func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 	if exists(link) {
 		return nil
 	}
-	// The cached file (blob) may itself be a symbolic link whose target is gone. Such a link blocks
-	// the download, so report the cache as damaged. If the blob is simply missing, downloading it
-	// also repairs any snapshot link that points to it.
+	// The cached file (`blob`) may itself be a broken symbolic link. It cannot be replaced by a
+	// download, so report the cache as damaged. A blob that is simply missing is not damage: it is
+	// downloaded below, which also repairs any link to it.
 	if isBrokenLink(blob) {
 		return &DamagedError{Files: []string{e.file}, Paths: []string{blob}}
 	}

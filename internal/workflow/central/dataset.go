@@ -36,7 +36,7 @@ type Dataset struct {
 	Train            datasets.Set
 	Validation, Test recommend.Queries   // the test set may be empty
 	Schema           *schemas.Schema     // nil unless the examples are rows
-	Statistics       *schemas.Statistics // used to standardise the features of rows
+	Statistics       *schemas.Statistics // column statistics for standardising the features
 
 	name          string
 	hasIDs        bool     // inputs are ids, which need an embedding
@@ -94,8 +94,8 @@ func loadPresplit(s Source) (*Dataset, error) {
 	d, err := (&dataset.Loader{}).Load(dataset.DataSettings{Name: s.Name, Path: s.Dir,
 		Length: s.Length}, s.Seed)
 	if invalid := (*setting.Error)(nil); errors.As(err, &invalid) && invalid.Path == "data.path" {
-		// Unwrap to the innermost error, whose text does not name the setting data.path. The
-		// message below names the flag --from instead.
+		// The outer errors name the setting data.path, but the user passed the --from flag. Use the
+		// innermost error, and prefix it with the flag's name.
 		for errors.As(invalid.Err, &invalid) {
 		}
 		return nil, fmt.Errorf("--from%w", invalid.Err)

@@ -9,8 +9,9 @@ import (
 func CheckNamed(name string, s *schemas.Schema) error {
 	named, ok := architectures[name]
 	if !ok || name == WideDeep || named.supportsColumns(s) {
-		// An unknown architecture name is accepted here, because Architecture.Spec reports it. An
-		// architecture with custom layers is also accepted, because Network.CheckColumns checks it.
+		// Two cases are accepted here because they are checked elsewhere. Architecture.Spec rejects
+		// unknown architecture names, and Network.CheckColumns checks architectures with custom
+		// layers.
 		return nil
 	}
 	ids, plain := s.IDColumn()

@@ -30,9 +30,9 @@ type dense struct {
 	activation    string
 }
 
-// activations lists the activation functions that are supported between two layers. Each map key is
-// an expression in the first layer's output z, such as "Relu(z)". The value is choir's name for
-// that function.
+// activations lists the activation functions that are supported between two layers. It maps a
+// formula, such as "Relu(z)", to choir's name for the function. In a formula, z is the output of
+// the preceding layer.
 var activations = map[string]string{scores: "", sigmoid: "sigmoid", "Relu(z)": "relu",
 	"Tanh(z)": "tanh"}
 

@@ -11,9 +11,9 @@ import (
 
 // This file folds post-processing steps into the model's weights and bias.
 
-// rescaled handles a graph node n that shifts or scales the model's scores by a constant. It folds
-// the operation into the model's weights and bias, and reports whether it did. It does not fold a
-// factor, such as -1, that is part of a known post-processing pattern.
+// rescaled handles an ONNX node n that shifts or scales the model's scores by a constant. It folds
+// the operation into the model's weights and bias, and reports whether it did. Multiplication of a
+// single score by -1 is not folded, because it is recognised as a separate post-processing step.
 func (r *graphReader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
 	by := r.constant(n, 1).Floats
 	if by == nil && (n.Op == "Add" || n.Op == "Mul") {

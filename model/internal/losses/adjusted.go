@@ -6,12 +6,13 @@ import (
 	"choir.example/model/kernel"
 )
 
-// logitAdjusted is the softmax loss with the log of each class's frequency added to its logit. The
-// logits therefore do not learn the class frequencies, so nodes with different label distributions
-// learn the same logits (Menon et al. 2021, "Long-Tail Learning via Logit Adjustment"; for
-// federated learning, Zhang et al. 2022, "Federated Learning with Label Distribution Skew via
-// Logits Calibration"). A class without examples is excluded from the softmax, and its logit gets
-// no gradient.
+// logitAdjusted is the softmax loss with the log of each class's frequency added to that class's
+// logit. The model then does not need to learn the class frequencies, so nodes with different label
+// distributions learn the same logits. A class without examples is excluded from the softmax, and
+// its logit gets no gradient.
+//
+// See Menon et al. 2021, "Long-Tail Learning via Logit Adjustment", and Zhang et al. 2022,
+// "Federated Learning with Label Distribution Skew via Logits Calibration".
 type logitAdjusted struct {
 	Softmax
 	shift []float32 // value added to each class's logit

@@ -20,7 +20,7 @@ type tableReads struct {
 	merged []float32
 }
 
-// embedder is a layer whose outputs are weighted sums of a table's rows.
+// embedder is a layer whose outputs are weighted sums of the rows of an embedding table.
 type embedder interface {
 	lookup
 	appendReads(to []tableRead, in []float32) []tableRead
@@ -58,8 +58,8 @@ func (t *tableReads) norm(p *pass) (squares float64) {
 }
 
 // add scales the embedding table's gradient by the clipping factor, and adds the result to `table`.
-// It uses exactly the values that the `norm` method last measured. The clipping bound therefore
-// holds even if the gradients of a repeated id cancel each other.
+// It uses exactly the values whose norm was last computed by t.norm. This keeps the result within
+// the clipping bound, even if an id occurs several times and its gradients cancel each other.
 func (t *tableReads) add(table []float32, factor float32) {
 	t.eachRow(func(row int, weight float32, d []float32) {
 		kernel.Axpy(table[row*len(d):][:len(d)], factor*weight, d)

@@ -76,8 +76,9 @@ func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
 		q.params[narrow.weights()+k] += s.correction[class]
 	}
 	narrow.forward(&q)
-	// The correction compensates for classes that are only sometimes sampled. An example's own
-	// target class is always included, so remove the correction from that logit.
+	// Each logit includes a correction (s.correction) for the chance that its class is not sampled.
+	// An example's target class is always included in the sample, so remove the correction from
+	// that class's logit.
 	for i, k := range y {
 		q.out[i*n+int(k)] -= s.correction[s.chosen.list[int(k)]]
 	}

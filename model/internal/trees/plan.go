@@ -10,9 +10,9 @@ const (
 	// means 70 %). Without this column sampling, trees that grow at the same time would all choose
 	// the same splits.
 	colSampleTenths = 7
-	// levelHistograms limits the size of an update for models with many inputs. All histograms of
-	// one tree level together may have as many cells as this number of full-size histograms. A
-	// full-size histogram has Shape.Bins + 2 cells.
+	// levelHistograms limits the size of an update for models with many inputs. The histograms of
+	// one tree level may have at most levelHistograms × (Shape.Bins + 2) cells in total. Shape.Bins
+	// + 2 is the size of one full histogram.
 	levelHistograms = 1 << 10
 	// maxSplitGradients is the maximum number of gradients per row that are used to choose splits
 	// (the split gradients). If the label has more classes than this, the classes are divided at
@@ -20,8 +20,8 @@ const (
 	// 2022, "SketchBoost". Leaves still have a value for every class.
 	maxSplitGradients = 4
 	// numBinRanges is the number of equal ranges into which the bins of an ordered input are
-	// divided. Nodes count their rows in each range. Later histograms can then omit the upper
-	// ranges if they are empty; see paramView.stride.
+	// divided. Nodes count their rows in each range. If the highest ranges contain no rows, later
+	// training steps omit them from the histograms; see paramView.stride.
 	numBinRanges = 8
 )
 
@@ -60,9 +60,10 @@ func (e *Ensemble) maxCellsByLevel() (room []int) {
 // maxSentCells returns the maximum number of histogram cells that an update contains for one tree
 // node at the given level.
 //
-// The actual number depends on which inputs a step samples. Their total number of cells is limited,
-// and some inputs shrink further because their cells are merged before sending (see mergeFactor).
-// The worst case is a sample with as many unmerged cells as possible.
+// The actual number depends on which inputs a training step samples. The sampled inputs have at
+// most e.maxCells[level] cells in total. The cells of some inputs are merged before sending (see
+// mergeFactor), which lowers the number. The maximum is therefore reached when as few cells as
+// possible are merged.
 func (e *Ensemble) maxSentCells(level int) (limit int) {
 	var sent []int
 	left, grouped := e.maxCells[level], 2+e.Bins
@@ -105,8 +106,8 @@ func (e *Ensemble) countedCells() (n int) {
 	return n
 }
 
-// stepPlan holds the random choices of one training step. They are derived from the parameters, so
-// the nodes and the coordinators compute the same plan.
+// stepPlan holds the random choices of one training step. The choices are derived from the model's
+// parameters, so the nodes and the coordinators compute the same plan.
 type stepPlan struct {
 	// levels lists the histograms to compute for each tree level, largest first. A level's list is
 	// empty if no tree grows at that level in this step.
@@ -201,11 +202,11 @@ func (m *paramView) plan() stepPlan {
 	return p
 }
 
-// stride returns how many of an input's bins share one histogram cell. A column with few distinct
-// values leaves its upper bins empty, so the cells cover only the bins that are in use.
+// stride returns how many of an input's bins share one histogram cell. The cells cover only the
+// bins that are in use, because a column with few distinct values leaves its upper bins empty.
 //
-// The training state records how far the used bins extend, on a scale from 1 to numBinRanges. The
-// value 0 means that this is not known yet.
+// The training state records how many of the input's bin ranges are in use (`reach`), from 1 to
+// numBinRanges. The value 0 means that this is not known yet.
 func (m *paramView) stride(input int) int {
 	in, reach := m.Inputs[input], wordAt(m.state[reachIndex+input])
 	if m.cells(input) > in.Bins {

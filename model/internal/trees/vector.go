@@ -12,8 +12,9 @@ const (
 	maxDigit  = 1 << 23
 )
 
-// errTooLarge reports that a gradient sum is too large for the update vector. A node uses at most
-// 2^20 rows, so this happens on a node only if the mean residual reaches 8 standard deviations.
+// errTooLarge reports that a gradient sum is too large for the update vector. A node trains on at
+// most 2^20 rows. With that many rows, the sum overflows only if the mean residual reaches 8
+// standard deviations.
 var errTooLarge = errors.New("the sum of the examples' gradients overflows the update; use at " +
 	"most 8 million examples on one node or in one pooled data set")
 

@@ -27,8 +27,8 @@ type charge struct {
 	// days is the range of days whose rows are charged. The zero value means the rows of all days.
 	days  dp.Window
 	price cost
-	// `remaining` is an upper bound on the privacy cost that the rest of the job can add for any
-	// one row. It includes this charge.
+	// `remaining` is an upper bound on the privacy cost that the job can still add to any one row,
+	// including the cost of this charge.
 	remaining cost
 }
 
@@ -43,12 +43,12 @@ func (t totals) pay(c charge) totals {
 		c.price.honestPeers, 1)}
 }
 
-// costs returns two privacy costs of a job: the one-time cost of its noisy column statistics, and
-// the cost of each training round.
+// costs returns two privacy costs of a job: the one-time cost of its noisy column statistics
+// (`entry`), and the cost of each training round (`round`).
 //
 // By default, both costs assume that only this node adds noise. If the node owner trusts the pinned
-// peers, round.honestPeers also counts the peers' noise. Trusting them does not lower the cost of
-// earlier rounds, because the peers may not have been pinned at the time.
+// peers, round.honestPeers also counts the peers' noise. This discount does not apply to past
+// rounds, because the peers may not have been pinned then.
 func costs(p policy.Rules, job fedavg.Privacy) (entry, round cost) {
 	entry.worstCase, round.worstCase = dp.Prices(mechanism.WithoutPeers(job))
 	entry.honestPeers, round.honestPeers = entry.worstCase, round.worstCase

@@ -78,8 +78,8 @@ func decodeClaim(b []byte) *audit.Succeeded {
 	return r
 }
 
-// checkFinal returns an error unless the statement is a retired node's signed final ledger, and
-// names the given node as its successor.
+// checkFinal checks that the statement is the signed final ledger of a retired node, and that it
+// names the given successor.
 func (s statement) checkFinal(cluster, successor string) error {
 	switch {
 	case s.final == nil:

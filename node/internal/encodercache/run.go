@@ -12,9 +12,9 @@ import (
 const (
 	checkInterval = time.Minute
 	idleTimeout   = 10 * time.Minute // an encoder that is idle for this long is unmapped
-	// unusedTTL is how long an encoder's file is kept once no job or release needs it. Keeping it
-	// avoids a second download, because a job's release, or the next job, often needs it soon
-	// afterwards.
+	// unusedTTL is how long an encoder's file is kept once no job or release needs it. A new
+	// release or job often needs the same encoder soon afterwards, so keeping the file avoids a
+	// second download.
 	unusedTTL      = time.Hour
 	verifyInterval = 24 * time.Hour
 )

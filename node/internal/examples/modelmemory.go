@@ -6,10 +6,12 @@ import (
 	"slices"
 )
 
-// If the node owner has set a memory budget, all models share a fixed part of it. Served models
-// occupy their memory for a long time, so work that does not fit alongside them is rejected. Tasks,
-// model loading and local training need memory only temporarily, so they wait for each other
-// instead of being rejected. As a result, whether work is rejected never depends on timing.
+// If the node owner has set a memory budget, all models share a fixed part of it.
+//
+// A served model keeps its memory for a long time. Work is therefore rejected if the served models
+// leave too little memory for it. In contrast, tasks, model loading and local training need memory
+// only temporarily. These kinds of work wait for each other to free memory. As a result, timing
+// never determines whether work is rejected.
 
 // Served returns the number of bytes reserved for serving the given model, and the total reserved
 // for serving all other models.
@@ -48,9 +50,9 @@ func (p *Pool) CheckModel(bytes, held int64) error {
 // Fits reports whether models with the given total size in bytes fit in the budget.
 func (b Budget) Fits(models int64) bool { return !b.Explicit || models <= b.forModels() }
 
-// ModelMemoryError returns the error for models whose total size in bytes exceeds the memory
-// budget. In the message, `what` describes the models, and `otherwise` suggests an alternative to
-// raising the budget.
+// ModelMemoryError returns the error for models that do not fit in the memory budget. The `models`
+// argument is their total size in bytes. The two strings become part of the message: `what`
+// describes the models, and `otherwise` suggests an alternative to raising the budget.
 func (b Budget) ModelMemoryError(what string, models int64, otherwise string) *MemoryError {
 	short := b.memoryError(what, models, minMemoryFor(models), otherwise)
 	short.Public = formatShortage(minMemoryFor(models), b.Memory)
@@ -102,10 +104,11 @@ func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(
 	return func() { p.end(c) }, nil
 }
 
-// grant makes a memory reservation if it is possible now, and reports whether it did. Concurrent
-// reservations are allowed only if they do not reduce the memory available for rows. That amount
-// determines the order of a round's examples, so reducing it would make the round's result depend
-// on concurrent work.
+// grant makes a memory reservation if it is possible now, and reports whether it did.
+//
+// While other reservations exist, a new one must not reduce the memory available for rows. The
+// order of a round's examples depends on how much memory is available for rows. Without this rule,
+// concurrent work could change a round's result.
 func (p *Pool) grant(c *claim) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

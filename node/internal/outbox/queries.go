@@ -16,8 +16,8 @@ const KindQuery = "query"
 const queryTTL = time.Hour
 
 // Queries maps the name of each query to the time at which the node accepted the query. The times
-// are used to expire old queries. Each query runs as a separate job, so the list of finished jobs
-// in the node's polls would otherwise keep growing.
+// are used to expire old queries. Expiry is needed because each query runs as a separate job, and
+// every poll lists the node's finished jobs. That list would otherwise keep growing.
 type Queries map[string]time.Time
 
 // Queries returns the queries to which the node has responded.

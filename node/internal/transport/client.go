@@ -72,8 +72,8 @@ type Options struct {
 	// Bandwidth is the limit in bytes per second for each direction, across all connections. 0
 	// means no limit.
 	Bandwidth float64
-	// IgnoreSilence disables liveness probes of a coordinator that has stopped sending. Set it if
-	// the coordinator shares its CPU with the node.
+	// IgnoreSilence stops the client from checking whether a silent coordinator is still alive. Set
+	// it if the coordinator shares its CPU with the node.
 	IgnoreSilence bool
 	// PlainPolls turns off two optimisations of polls: omitting the parts of a task that the node
 	// has cached, and embedding a small model in the reply. Set it if many nodes share one

@@ -39,9 +39,9 @@ type SharedError struct {
 	Lines   []string  `json:"lines"`
 }
 
-// describeTrainerFailure adds details to the message that declines a task, if the cause (why) is a
-// failure of the external trainer. Such a failure may have been caused by the node's rows. If the
-// rows are protected, the node therefore does not even report that the trainer failed.
+// describeTrainerFailure adds details to the message that declines a task, if the error `why` is a
+// failure of the external trainer. If the node's rows are protected, it adds nothing, not even that
+// the trainer failed, because the rows may have caused the failure.
 func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, why error) {
 	failure, ok := errors.AsType[*trainer.Error](why)
 	if !ok || job.IsPrivate() || job.Declared.Masks.On || w.Trainer.ProtectsRows() {
@@ -57,10 +57,10 @@ func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, 
 	}
 }
 
-// filter removes the trainer's output from the queued messages about declined tasks, if the node
-// may no longer send that output. For example, a privacy officer may have set an epsilon cap since
-// a message was queued. If sending is still allowed, filter records the output for the node's
-// status. It is called before each poll.
+// filter is called before each poll, with the queued messages that decline tasks. If the node may
+// no longer share the trainer's output, filter removes the output from these messages. For example,
+// a privacy officer may have capped epsilon since a message was queued. If sharing is still
+// allowed, filter records the output for the node's status.
 func (l *ErrorSharing) filter(declined []*choirv1.Decline, now time.Time) {
 	for _, d := range declined {
 		switch {

@@ -10,8 +10,8 @@ import (
 	"choir.example/model"
 )
 
-// Attach returns a model file that consists of the given file (head) and the text encoders that
-// schema s uses. The schema may be nil.
+// Attach embeds the text encoders that schema s uses in a model file (`head`), and returns the
+// combined file. The schema may be nil.
 func (f Files) Attach(head []byte, s *schemas.Schema) ([]byte, error) {
 	if err := f.CheckComplete(s); err != nil {
 		return nil, err

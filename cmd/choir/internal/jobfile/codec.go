@@ -31,16 +31,17 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 
 func (s *source) setsCompression() bool { return s.file.SetsCompression() }
 
-// protectRunningStats changes the settings so that compression keeps an external model's running
-// statistics precise. Examples are the means and variances of batch normalisation. It returns false
-// if no settings can ensure that.
+// protectRunningStats adjusts the compression settings so that an external model's running
+// statistics stay precise. Running statistics are values such as the means and variances of batch
+// normalisation. It returns false if no settings can keep them precise.
 func (s *source) protectRunningStats(coded *fedavg.Settings) bool {
 	if s.external != nil {
 		return coded.FitTo(s.external) == nil && (len(coded.Running) == 0 || !coded.Privacy.Protects())
 	}
-	// Without an external model file, it is unknown which parameters are running statistics. This
-	// matters only if the job starts from a release of an external model. The codec is then allowed
-	// only if that release used it too, or if the settings already list the running statistics.
+	// The job has no external model file, so choir cannot tell which parameters are running
+	// statistics. That is a problem only for a job that starts from a release of an external model.
+	// Allow such a job to use the adaptive codec if the release used it too, or if the settings
+	// already list the running statistics.
 	return s.start == nil || !s.start.Architecture.IsExternal() || job.HasCodec(s.start) ||
 		len(coded.Running) > 0
 }
@@ -53,8 +54,8 @@ func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr i
 		return err
 	}
 	why, err := s.outdatedReason(ctx, to, protocol.UpdateCodec)
-	// If the job uses the default training settings, negotiateProtocol will later print the same
-	// explanation of what is outdated. Do not print it twice.
+	// `why` explains why the protocol version is too old. For a job with the default training
+	// settings, negotiateProtocol prints the same explanation later, so do not print it here.
 	reportedLater := why != "" && s.file.HasDefaultSettings()
 	if why == "" && err == nil && settings.Privacy.Protects() {
 		why, err = unsupportedReason(ctx, to, protocol.PrivateCodec, s.file.Protocol,
@@ -88,8 +89,8 @@ func (s *Submission) keepCodec(present *choirv1.JobSpec) error {
 	return nil
 }
 
-// CompressionNote describes the compression that the job uses by default, without its file asking
-// for it. It returns "" if no such default applies.
+// CompressionNote describes any compression that the job uses by default, although the job file
+// does not request it. It returns "" if there is none.
 func (s *Submission) CompressionNote() string {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 )
 
 // Combined returns the contents of shops.yaml if the shops share one data file. It returns nil if
-// they do not, or if the selected shop has a file of its own. The --node flag selects the shop.
-// Without that flag, the shop is inferred from the given file name, which may be empty.
+// they do not, or if the selected shop has its own data file. The selected shop is the one named by
+// --node, or else the one inferred from the `file` argument. That argument may be empty.
 func (n *Flag) Combined(file string) *shopsfile.File {
 	n.selectableShops()
 	// An error is ignored here, because the command gets it again when it reads the node's
@@ -45,10 +45,12 @@ func (n *Flag) ChooseNodeBy(t *cli.Terminal, inputs []string) error {
 	return n.ChooseNode(t)
 }
 
-// RequireNodeBy selects the shop that will store the KEY=VALUE inputs as a row. If the shops share
-// one data file, one of its columns assigns rows to shops. RequireNodeBy then returns an error
-// unless a flag or an input for that column selects the shop. There is no default shop, because a
-// row stored at the wrong shop could not be detected later.
+// RequireNodeBy selects the shop that will store a row given as KEY=VALUE inputs.
+//
+// If the shops share one data file, one of its columns assigns rows to shops. The user must then
+// set that column in the inputs, or select a shop with a flag. Otherwise RequireNodeBy returns an
+// error. There is no default shop, because a row stored at the wrong shop could not be detected
+// later.
 func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 	if n.selectFromInputs(t, inputs) {
 		return nil

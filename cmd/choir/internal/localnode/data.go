@@ -72,9 +72,9 @@ func (n Flag) OpenData(
 }
 
 // ResolveTable converts a table name typed by the user to the name under which the node stores the
-// table. A name in a non-Latin script is usually stored as an ASCII identifier (see package names),
-// but may also be stored unchanged. If a table has the name as typed, that table takes precedence.
-// If neither table exists, the name is returned unchanged.
+// table. A name in a non-Latin script is usually stored as an ASCII identifier (see package
+// `names`). ResolveTable returns that identifier if the node has a table with the identifier and
+// none with the typed name. Otherwise it returns the name unchanged.
 func ResolveTable(ctx context.Context, h Data, name string) string {
 	id := names.Resolve(name)
 	if id == name {

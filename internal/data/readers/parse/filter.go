@@ -34,9 +34,9 @@ func (f *Filter) Digest(file string) string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q", file, f.Column, values)))
 }
 
-// Rows that Config.Filter does not select are skipped before their values are parsed, so they are
-// never invalid and never extend the schema. A row that cannot be split into fields has no value to
-// filter on, and is invalid under every filter.
+// Rows that Config.Filter does not select are skipped before their values are parsed. Their values
+// therefore cause no errors and never extend the schema. However, a row that cannot be split into
+// fields is always invalid, because the filter cannot be applied to it.
 
 // nextSelected returns the fields of the next row that the filter selects.
 func (f *tableReader) nextSelected() (line int, texts []string, err error) {
@@ -71,9 +71,9 @@ func (f *LineReader) nextSelected() ([]byte, error) {
 	}
 }
 
-// noteSkippedLabel checks whether a row that the filter skipped has the positive label
-// (Config.Positive). A file is rejected if none of its rows has that label. This check must include
-// the skipped rows, because the selected rows may all be negative.
+// noteSkippedLabel records whether a row that the filter skipped has the positive label
+// (Config.Positive). A file is rejected if none of its rows has that label. Skipped rows must count
+// too, because a valid file may have only negative labels in the selected rows.
 func (f *rowReader) noteSkippedLabel(text string) {
 	f.fields.sawPositive = f.fields.sawPositive || fieldText(text) == f.fields.yes
 }

@@ -64,8 +64,8 @@ func (f *LineReader) parseObject(line []byte, row schemas.Row) error {
 	return nil
 }
 
-// addAliasHint adds a hint to err, which reports that a column is missing from a JSON object. The
-// hint says that the column may have been renamed to one of the file's unknown keys.
+// addAliasHint extends an error about column k being missing from a JSON object. It adds a hint
+// that the column may have been renamed to one of the JSON keys that the schema does not list.
 func (f *LineReader) addAliasHint(err error, k int) error {
 	if f.everSeen[k] || len(f.skipped.Further) == 0 {
 		return err
@@ -188,8 +188,8 @@ func (f *LineReader) column(key string) int {
 	return k
 }
 
-// unknownKey returns the error for a key that is not in the schema. It is used only if the schema
-// does not set Grow.
+// unknownKey returns the error for a JSON key that is not in the schema. It is used only if the
+// schema's `Grow` setting is off.
 func (f *LineReader) unknownKey(name string) error {
 	err := usererr.WithKind(fmt.Errorf("key %s is neither a column of schema %s nor in its "+
 		"ignore list",

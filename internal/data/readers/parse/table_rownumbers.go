@@ -37,9 +37,9 @@ func (t *Table) findIndexes(s *schemas.Schema) {
 	}
 }
 
-// hasRowNames reports whether every data line starts with an extra field that holds a row number
-// and has no header. R's write.table writes such files. An extra field can also come from an
-// unquoted decimal comma, so the row numbers must be quoted or count up from 1.
+// hasRowNames reports whether every data line starts with a row number in an extra field that has
+// no header. R's write.table writes such files. An unquoted decimal comma also creates an extra
+// field. To rule that out, hasRowNames requires that the numbers are quoted or count up from 1.
 func hasRowNames(text []byte, comma rune) bool {
 	const looked = 5 * maxAbove
 	width, rows, counted, filled := 0, -1, true, false

@@ -69,7 +69,7 @@ func (sh *Shape) Width() int { return len(sh.Blank) }
 // widening converts rows from an older Shape to a newer Shape.
 type widening struct {
 	from, to uint64      // Shape.ID of the older and of the newer layout
-	places   []int       // places[i] is the index in the new row of value i of the old row
+	places   []int       // for each value of an old row, its index in the new row
 	blank    schemas.Row // a row in the newer layout with all values missing
 }
 

@@ -89,8 +89,9 @@ func (sn *Snapshot) AfterErase(f func()) (stop func() bool) {
 	return context.AfterFunc(sn.epoch.ended, f)
 }
 
-// Box returns an encryption key for the given purpose, derived from the table's wrapping key.
-// Destroying rows replaces the wrapping key, after which the derived key can no longer be obtained.
+// Box returns an encryption key for the given purpose. The key is derived from the table's wrapping
+// key. Destroying rows replaces the wrapping key, so keys derived before then can no longer be
+// obtained.
 func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) {
 	err = sn.db.exclusively(func() (err error) {
 		box, err = sn.db.keys.open(sn.state.key.String())

@@ -102,9 +102,8 @@ func (c *verifyCommand) verify(root string) (audit.Report, error) {
 }
 
 // compareHeads compares the bundle with each log head in the --since files, and adds the results to
-// the report. It does nothing if the bundle itself failed verification. The returned map has one
-// entry per kind of failure, such as a fork. The entry is the path of a file that failed in that
-// way.
+// the report. It does nothing if the bundle itself failed verification. The result `failed` maps
+// each kind of failure that was found, such as a fork, to the path of one affected file.
 func (c *verifyCommand) compareHeads(
 	r *audit.Report,
 ) (all []audit.Comparison, failed map[string]string, _ error) {

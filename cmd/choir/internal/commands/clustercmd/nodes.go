@@ -39,9 +39,9 @@ type nodeRow struct {
 	Key     string            `json:"key"`
 	Spent   uint32            `json:"spent"`
 	Epsilon float64           `json:"epsilon"` // epsilon that the node has spent in all private jobs
-	// The epsilon spent on a row depends on the day on which the row reached the node. `Periods`
-	// lists the epsilon for ranges of such days. NewRows is the epsilon for rows from any other
-	// day, including new rows.
+	// The epsilon spent on a row depends on the day on which the row reached the node. The
+	// `Periods` field lists the epsilon for some ranges of days. `NewRows` is the epsilon for all
+	// rows outside these ranges, including new rows.
 	NewRows float64            `json:"epsilon_of_new_rows"`
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 
