@@ -21,8 +21,8 @@ type metrics struct {
 	refused      prometheus.Counter     // rejected TLS handshakes
 	roundSeconds *prometheus.GaugeVec   // duration of the last closed round, by kind
 
-	// These counters are for masked rounds. They count the rounds that were void, and the groups
-	// that were excluded from a round's sum.
+	// Counters for masked rounds. `void` counts the void rounds. groupsLeftOut counts the secure
+	// aggregation groups that were excluded from a round's sum.
 	void, groupsLeftOut prometheus.Counter
 }
 

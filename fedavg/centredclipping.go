@@ -14,7 +14,7 @@ import (
 // median adapts as training progresses, and a minority of the nodes cannot control it.
 type CentredClipping struct {
 	F          int     // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
-	Radius     float64 // τ, in grid units; 0 selects the median norm of the differences
+	Radius     float64 // τ, in quantisation steps; 0 selects the median distance from the centre
 	Iterations int     // L, the number of clipping iterations; 0 means 1
 }
 
@@ -40,8 +40,9 @@ func (r CentredClipping) Combine(c *Combination) error {
 			shares[i] = s / n
 			total += shares[i]
 		}
-		// The new centre is v + Σ share·(x − v), summed over the nodes' vectors x. This loop
-		// computes the terms in v, and addWeighted then adds the terms in x.
+		// The new centre is v + Σ share·(x − v), where v is the old centre and x ranges over the
+		// nodes' vectors. This equals v·(1 − Σ share) + Σ share·x. The loop computes the first
+		// term, and addWeighted adds the second.
 		for i, v := range c.Out {
 			c.Out[i] = float64(v * (1 - total))
 		}

@@ -58,9 +58,9 @@ type Update struct {
 	// grid. If the node does not report this count, Cut.Updates is 0; otherwise it is 1.
 	Cut    Cut
 	Sparse bool // whether to omit zeros when encoding Vectors (or Scalars, if Vectors is empty)
-	// Bits is the number of bits used to encode each coordinate. Whole bytes are used instead if
-	// Bits is 0, or if they give a shorter encoding. This field requires protocol version 3 or
-	// later.
+	// Bits is the number of bits used to encode each coordinate. If Bits is 0, coordinates are
+	// encoded in whole bytes. Whole bytes are also used if that makes the encoding shorter. This
+	// field requires protocol version 3 or later.
 	Bits int
 	// Coded selects the entropy-coded, padded encoding. It overrides Sparse and Bits.
 	Coded bool

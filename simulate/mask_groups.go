@@ -24,8 +24,8 @@ func (g *GroupCount) add(p Point) {
 	}
 }
 
-// stepsAfterKeys lists the steps of a masked round that follow the keys step, using the names in
-// node.Observer.
+// stepsAfterKeys lists the steps of a masked round, except the first one ("keys"). The names are
+// the same as in node.Observer.
 var stepsAfterKeys = []string{"shares", "input", "confirm", "unmask"}
 
 func (plainAggregator) dropoutStep(uint64, string) string       { return "" }
@@ -42,9 +42,9 @@ func (*secureAggregator) dropoutStep(seed uint64, name string) string {
 	return ""
 }
 
-// resolveGroups decides which secure aggregation groups can be unmasked. A group qualifies if at
-// least a threshold number of its members stay until the end of the round. Its sum then also
-// includes the updates of members that drop out after sending their masked input.
+// resolveGroups decides which secure aggregation groups can be unmasked. A group can be unmasked if
+// the number of members that stay until the end of the round reaches the group's threshold. The
+// group's sum also includes the updates of members that drop out after sending their masked input.
 func (c *secureAggregator) resolveGroups(m *participation) error {
 	nodes := m.trainingNodes()
 	roster, err := c.formGroups(m.number, membersOf(nodes))
@@ -91,9 +91,9 @@ func (b *testbed) Leaves(name string, round uint64, step string) bool {
 // roundRequirements returns the minimum cohort size and the maximum number of attempts per round
 // for a masked experiment.
 //
-// Both are high in order to cope with interruptions of the experiment, in which nodes lose their
-// secure aggregation secrets. The high minimum cohort makes an interrupted round fail rather than
-// continue with only some of its groups. The many attempts then allow the round to be retried.
+// If the experiment is interrupted, nodes lose their secure aggregation secrets. The minimum cohort
+// is high so that the interrupted round fails, instead of continuing with only some of its groups.
+// The number of attempts is high so that the round can then be retried.
 func (c *secureAggregator) roundRequirements() (minN, attempts int) {
 	const interruptions = 100 // Each interruption of the run uses up one attempt at the current round.
 	if len(c.expectedUpdates) > 0 {

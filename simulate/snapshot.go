@@ -210,7 +210,8 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 // has a digest, its path is left out of the hash. recordInputs checks the digests separately.
 func (t *trial) identity() (_ string, err error) {
 	x := *t.exp
-	// Exclude the personalise setting from the hash, because it does not affect any training round.
+	// Exclude the `personalise` setting from the hash, because it does not affect any training
+	// round.
 	x.Personalise = nil
 	var settings any = &x
 	if t.result.Inputs != nil {

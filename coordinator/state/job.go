@@ -15,7 +15,7 @@ import (
 )
 
 // Values of Job.State. A paused job opens no rounds until it is resumed. An operator can restart a
-// stopped, finished or failed job with choir job continue.
+// stopped, finished or failed job with `choir job continue`.
 const (
 	JobRunning  = "running"
 	JobPaused   = "paused"
@@ -24,8 +24,9 @@ const (
 	JobFailed   = "failed"
 )
 
-// These states are for display only, and are never stored in Job.State. [Job.Shown] reports a
-// running job as queued before its first round, and as resting while it waits for its next run.
+// These job states are for display only, and are never stored in Job.State. [Job.Shown] returns
+// JobQueued before a running job's first round, and JobResting while the job waits for its next
+// run.
 const (
 	JobQueued  = "queued"
 	JobResting = "resting"
@@ -73,8 +74,8 @@ type Job struct {
 	Replaces uint64 `json:",omitempty"`
 	// Early is the number of the last training round if training stopped early, and 0 otherwise.
 	Early uint64 `json:",omitempty"`
-	// Keep is the number of past training rounds whose models are kept. It is 0, meaning all, for
-	// jobs that predate this setting.
+	// Keep is the number of past training rounds whose models are kept. Jobs created before this
+	// setting existed have the value 0, and keep all their models.
 	Keep uint32 `json:",omitempty"`
 	// Forgiven is the number of attempts at the current round that do not count toward the
 	// max_attempts limit. For example, an attempt is exempt if it invited a node whose privacy
@@ -99,15 +100,15 @@ type Job struct {
 	// Renews is true if the job terms allow a later run to collect new column statistics.
 	Renews bool `json:",omitempty"`
 
-	// Table identifies the rows that the job reads, as a key of State.Tables. It is empty for
-	// queries and before protocol version 5.
+	// Table is a key in the State.Tables map, and identifies the rows that the job reads. It is
+	// empty if the job is a query, or if the protocol version is below 5.
 	Table string `json:",omitempty"`
 	// PrivateOnly is true if this private job ignores releases that were trained without
-	// differential privacy. The job does not start from such a release, and can replace it without
-	// having better metrics. See State.AvoidsPlain.
+	// differential privacy. The job does not start from such a release. Its model may replace such
+	// a release even if the model's metrics are no better. See State.AvoidsPlain.
 	PrivateOnly bool `json:",omitempty"`
-	// PausedForProtection is true if the job was last paused automatically, because its job file
-	// requires stronger privacy protection than the job has.
+	// PausedForProtection is true if the job's last pause was automatic. Such a pause happens when
+	// the job file is edited to require stronger privacy protection than the running job has.
 	PausedForProtection bool `json:",omitempty"`
 
 	// Shadow is a rounded copy of Model. Nodes train from this copy, because they can update it by
@@ -122,15 +123,16 @@ type Job struct {
 	// Fixed lists a masked job's fixed sets. Each set is a sorted list of node names. See
 	// [Job.Whole].
 	Fixed [][]string `json:",omitempty"`
-	// Grouping identifies the current division of the nodes into fixed sets. It is 0 before the
-	// first division, and 1 for the first division. After choir job regroup, it is the index of
-	// that command's audit record.
+	// Grouping identifies how the nodes are currently divided into fixed sets. It is 0 before any
+	// sets are formed, and 1 for the first sets. After `choir job regroup`, it is the index of that
+	// command's audit record.
 	Grouping uint64 `json:",omitempty"`
-	// Regroups is nonzero if an operator has run choir job regroup during the open round. It holds
-	// the next value of the Grouping field. The fixed sets are dissolved when the round ends.
+	// Regroups is nonzero if an operator has run `choir job regroup` during the open round. When
+	// that round ends, the job's fixed sets are dissolved. Until then, Regroups holds the next
+	// value of the Grouping field.
 	Regroups uint64 `json:",omitempty"`
-	// Former holds the fixed sets that an operator last dissolved with choir job regroup. Where
-	// possible, the job puts the same nodes together again in its new sets.
+	// Former holds the fixed sets that were dissolved by the last `choir job regroup`. When the job
+	// forms new sets, it tries to keep the members of each former set together.
 	Former [][]string `json:",omitempty"`
 
 	// Voided is the number of the latest round that was void, or was abandoned when its run failed.
@@ -145,7 +147,7 @@ type Job struct {
 	// and tells the user what to do.
 	Final string `json:",omitempty"`
 	// Broken holds the sorted names of the nodes that have corrupted a masked sum. The job does not
-	// invite these nodes again until an operator runs choir job continue.
+	// invite these nodes again until an operator runs `choir job continue`.
 	Broken []string `json:",omitempty"`
 
 	// Onward is the number of consecutive runs that have each started from the previous run's
@@ -160,7 +162,8 @@ type Job struct {
 	Review *review.Review `json:",omitempty"`
 	Runs   Runs           `json:",omitzero"`
 	// Began is the number of the round just before the current run's first training round. If the
-	// run collects statistics, it does so in that round. Began is 0 if the run has no plan.
+	// run collects column statistics, it does so in that round. Began is 0 if the Plan field is not
+	// set.
 	Began uint64 `json:",omitempty"`
 
 	// Update holds new settings that an operator has submitted and that have not taken effect yet.

@@ -97,14 +97,15 @@ func (s *State) Epsilons(j *Job) (epsilon, honestPeers float64) {
 	return a.Epsilon(a.Entry, a.Round, p.Delta), honestPeers
 }
 
-// Refuses describes the privacy limit that a node would exceed by participating in the given round
-// of the job's current run. It returns "" if there is none.
+// Refuses checks whether a node would exceed a privacy limit by participating in the given round of
+// the job's current run. It returns a description of that limit, or "" if the node may participate.
 func (j *Job) Refuses(l audit.Ledger, node string, round uint64) string {
 	return l.RefusesKind(j.Name, node, round, round == j.Began)
 }
 
-// BudgetSpent returns the reason why the privacy budget allows no further round of a job, or "" if
-// it allows one. Apply stores the result in the job's reason, so the text must not be reworded.
+// BudgetSpent returns a message if the privacy budget does not allow the job's next round, and
+// otherwise "". [Apply] stores the message in the replicated state (Job.Reason), so it must not be
+// reworded.
 func (s *State) BudgetSpent(j *Job) string {
 	if s.Ledger.Accounts[j.Name] == nil {
 		return ""
@@ -133,10 +134,10 @@ func (s *State) HasNewModel(j *Job) bool {
 	return j.Trained > last.Round
 }
 
-// writeOff updates the privacy ledger after a restore from backup. The records of rounds that ran
-// after the backup are lost, so it assumes that a private job ran all its remaining rounds and
-// spent the budget for them. This also applies to a job that was stopped before its last round,
-// because an operator may have continued it after the backup.
+// writeOff charges a private job for all its remaining rounds after a restore from backup. The job
+// may have run those rounds after the backup was made, but their records are lost. A job that was
+// stopped before its last round is charged too, because an operator may have continued it after the
+// backup.
 func (t *transition) writeOff(j *Job) {
 	spec := j.MustSpec()
 	if t.Ledger.Accounts[j.Name] == nil ||

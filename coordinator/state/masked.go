@@ -43,8 +43,8 @@ type countingRules interface {
 	accept(Batch) error
 	cut() error
 	// charge handles the Charge command, which spends the round's privacy budget. After this
-	// command, the coordinators may read the round's results. charge returns the nodes that must
-	// spend budget, which are those whose updates are revealed.
+	// command, the coordinators may read the round's results. The method returns the nodes whose
+	// updates will be revealed; these nodes must spend budget.
 	charge(*choirv1.Charge) ([]string, error)
 	close(*choirv1.CloseRound) error
 }
@@ -98,9 +98,9 @@ type maskedRules struct {
 	spec *choirv1.JobSpec
 }
 
-// editMasked returns modifiable copies of a job and its open masked round, as editRound does. It
-// returns an error unless the round is at step s of secure aggregation and was opened in the given
-// Raft term.
+// editMasked returns modifiable copies of a job and its open masked round, as editRound does. The
+// round must be at step s of secure aggregation, and must have been opened in the given Raft term.
+// Otherwise editMasked returns an error.
 func (t *transition) editMasked(
 	key *choirv1.RoundKey, term uint64, s choirv1.Step,
 ) (maskedRules, error) {
@@ -140,9 +140,9 @@ func (m maskedRules) advance(s choirv1.Step, nodes uint32, what string) error {
 	return nil
 }
 
-// fixGroups ends the first step of a masked round, in which nodes announce their keys. It assigns
-// the nodes to secure aggregation groups. From then on, the round waits for every group member,
-// even if that is more nodes than the round originally needed.
+// fixGroups ends the first step of a masked round, in which nodes announce their public keys. It
+// assigns the nodes to secure aggregation groups. From then on, the round waits for a response from
+// every group member, even if the members outnumber the round's original goal.
 func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_KEYS)
 	if err != nil {
@@ -224,8 +224,8 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 				ErrCohort, i+1)
 		}
 		g.Sharers, g.Sets = set, setsWithin(g.Sets, set)
-		// Record the group's fixed sets of nodes in the job now. After this command, the
-		// coordinators may be able to unmask the sum of each set's evaluations.
+		// Once this command is applied, the coordinators may be able to unmask the summed
+		// evaluations of each fixed set in the group. So record these sets in the job now.
 		for _, within := range g.Sets {
 			m.j.addFixedSet(sets, g.Names(within))
 		}

@@ -27,9 +27,9 @@ func (t *transition) decideRelease(
 		return RunHeld, why
 	}
 	why = j.whyNotReleased(j.task(), served, own)
-	// This run's model must beat the served model by a margin. Only the nodes' row-by-row
-	// comparison can show that, so reject the model by default. The code below overrides the
-	// rejection if enough nodes made the comparison.
+	// If the run's plan sets a margin, the new model must beat the served model by that margin.
+	// Only the nodes' row-by-row comparison can show this, so reject the model for now. The code
+	// below reconsiders the rejection if enough nodes made the comparison.
 	if why == nil && j.Plan.Margin > 0 && !j.Served.IsZero() {
 		why = reasons.New(reasons.TooFewReviews)
 	}
@@ -43,7 +43,8 @@ func (t *transition) decideRelease(
 	return RunReleased, nil
 }
 
-// notReleased returns the message that a run's model was not released, with why as the explanation.
+// notReleased returns a message that says that a run's model was not released, for the given
+// reason.
 func notReleased(why *reasons.Reason) *reasons.Reason {
 	return reasons.New(reasons.NotReleased, why)
 }
@@ -75,9 +76,9 @@ func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reaso
 // nodes compare the new model with the served model row by row. The result is nil if the model may
 // be released, and otherwise the reason for rejecting it.
 //
-// The review may cover less than three quarters of the evaluating nodes or rows, for example
-// because some nodes run an older version. The function then falls back to `byFigures`, the
-// decision that is based only on the two models' overall metrics.
+// The argument byFigures is a fallback decision, based only on the two models' overall metrics. It
+// is used if the review covers less than three quarters of the evaluating nodes or of their rows.
+// This can happen if some nodes run an older version.
 func (j *Job) whyNotByReview(
 	m review.Model, served, own Evaluation, byFigures *reasons.Reason,
 ) *reasons.Reason {
@@ -125,8 +126,8 @@ func (e *Evaluation) effectiveSampleSize() int64 {
 	return min(positives, e.Examples-positives)
 }
 
-// describeMissedMargin returns a phrase that says that a new model's loss missed the required
-// improvement over the served model. `margin` is that improvement, in tenths of a standard error.
+// describeMissedMargin returns a phrase that explains that a new model's loss was not sufficiently
+// lower than the served model's. `margin` is the required reduction, in tenths of a standard error.
 // The phrase is stored in the replicated state, so it must not be reworded.
 func describeMissedMargin(margin int32) string {
 	switch {
@@ -144,8 +145,9 @@ func describeMissedMargin(margin int32) string {
 const minTolerance = 2000
 
 // noiseTolerance returns the largest drop in the primary metric that is treated as sampling noise,
-// in millionths. For n rows it is 1/(2√n), which is the largest possible standard error of a
-// proportion. This is an upper bound on the noise when two models are compared on the same rows.
+// in millionths. For n rows the result is 1/(2√n), but at least minTolerance. 1/(2√n) is the
+// largest possible standard error of a proportion. It serves as an upper bound on the noise when
+// two models are compared on the same rows.
 func noiseTolerance(rows int64) int64 {
 	return max(new(big.Int).Sqrt(big.NewInt(25e10/max(rows, 1))).Int64(), minTolerance)
 }

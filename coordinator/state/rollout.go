@@ -33,9 +33,9 @@ type Canary struct {
 // maxCanaryPercent is the maximum percentage of the nodes that can receive a canary.
 const maxCanaryPercent = 99
 
-// minCanaryNodes is the minimum number of nodes that receive a canary, unless this would leave no
-// node on the previous release. A canary on one node would be useless, because results from a
-// single node are never shown.
+// minCanaryNodes is the minimum number of nodes that receive a canary. A canary on one node would
+// be useless, because results from a single node are never shown. The minimum does not apply if it
+// would leave no node on the previous release.
 const minCanaryNodes = 2
 
 // IsCanary reports whether only some nodes receive the release.
@@ -85,11 +85,12 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 	return c
 }
 
-// canaryCandidates returns the nodes from which the recipients of a canary are selected. It starts
-// with the nodes that recently trained in the release's job. There may be too few of these, for
-// example if the model was uploaded instead of trained. It then adds the nodes that trained the
-// model's earlier releases, newest release first. If there are still too few, it returns all nodes.
-// Revoked nodes are always excluded.
+// canaryCandidates returns the nodes from which the recipients of a canary are selected. Revoked
+// nodes are always excluded. It adds nodes in this order, and stops as soon as it has enough:
+//
+//   - the nodes that recently trained in the release's job (none if the model was uploaded)
+//   - the nodes that trained the model's earlier releases, newest release first
+//   - all other nodes
 func (s *State) canaryCandidates(model, job string) (names []string) {
 	revoked := func(name string) bool { return s.Nodes[name].Revoked }
 	jobs := []string{job}
@@ -163,7 +164,8 @@ func (t *transition) rollBack(c *choirv1.RollBack) error {
 	return t.addRelease(again)
 }
 
-// whyNoRollback returns the reason why a release cannot be rolled back to, or "" if it can.
+// whyNoRollback explains why a rollback to the given release is not possible. It returns "" if the
+// rollback is possible.
 func (t *transition) whyNoRollback(old Release) string {
 	newest, ok := t.Newest(old.Model)
 	same := ok && !newest.Deleted && newest.Variants[0].Blob == old.Variants[0].Blob

@@ -101,9 +101,9 @@ func sizeOf(sets []uint64) (n int) {
 	return n
 }
 
-// namesByGroup makes the audit records of masked rounds readable. These records identify nodes only
-// by their position in a group, so it looks up the names and returns them as a table. It returns
-// nil for other records.
+// namesByGroup returns a table of the node names in an audit record of a masked round. It must look
+// up the names, because such a record identifies nodes only by their position in a secure
+// aggregation group. It returns nil for other records.
 func namesByGroup(s *state.State, index uint64, rec audit.Record) []field {
 	var job, what string
 	var sets []uint64

@@ -57,10 +57,10 @@ func Placements(logits, targets []float32) []RowScore {
 // on the same rows. Unlike Comparison, it tests the metric rather than the loss, and it allows for
 // correlated rows.
 //
-// The standard error is computed from the paired differences of each row's influence on the metric.
-// Errors are correlated within the rows of one customer or one period, so a cluster-robust standard
-// error is also computed for each such clustering (Liang and Zeger 1986). The widest of the
-// resulting intervals is used.
+// Each row has an influence on each model's metric. The standard error is computed from the per-row
+// differences between the two influences. Rows of the same customer or period have correlated
+// errors. A cluster-robust standard error is therefore also computed for each such grouping of the
+// rows (Liang and Zeger 1986). The widest of the resulting intervals is used.
 type ClusteredInterval struct {
 	Aggregate  Aggregate
 	Confidence float64 // confidence level, such as 0.95
@@ -70,10 +70,11 @@ type ClusteredInterval struct {
 	MinClusters int
 }
 
-// Margin returns half the width of the confidence interval for the difference between two models,
-// given their row scores a and b. ok is false if there are too few rows. Each clustering is one way
-// of grouping the rows, such as by customer. It holds each row's group number, and groups are
-// numbered consecutively from 0.
+// Margin returns half the width of the confidence interval for the difference between two models. a
+// and b are the two models' row scores. The second result is false if there are too few rows.
+//
+// Each element of `clusterings` groups the rows in one way, such as by customer, by giving the
+// group number of every row. Groups are numbered consecutively from 0.
 func (c ClusteredInterval) Margin(a, b []RowScore, clusterings ...[]int32) (_ float64, ok bool) {
 	differences, rows := c.Aggregate.influences(a)
 	if rows < c.MinClusters {
@@ -123,9 +124,9 @@ func (a Aggregate) influences(rows []RowScore) (each []float64, effectiveRows in
 	}
 	mean, slope := sum/weights, 1.0
 	switch {
-	// The AUC is the mean score of the positive rows, and also that of the negative rows. A row
-	// therefore affects the AUC through its share of its own class's weight. Each class has half of
-	// the total weight, so the factor is 2.
+	// The AUC equals the mean score of the positive rows. It also equals the mean score of the
+	// negative rows. A row's influence therefore depends on its weight relative to its own class.
+	// Each class has half of the total weight, so the slope is 2.
 	case a == MeanPlacement:
 		slope, effectiveRows = 2, min(positives, effectiveRows-positives)
 	case a == RootMean && mean > 0:

@@ -1,5 +1,5 @@
-// Package job defines the keys of a job file and their defaults. Job files, experiments, choir try
-// and choir model push all build a Description, so they share the same keys and defaults.
+// Package job defines the keys of a job file and their defaults. Job files, experiments, `choir
+// try` and `choir model push` all build a Description, so they share the same keys and defaults.
 //
 //	d := job.Defaults()                       // then set keys, or read a file into d
 //	d = d.Complete(job.Basis{Schema: schema}) // add the defaults that depend on the schema
@@ -9,7 +9,7 @@
 // The package reads no files. Coordinators and nodes see only the specification, which package
 // jobspec parses.
 //
-// To add a key, add a field to Description and an entry to its bindings method. For experiments,
+// To add a key, add a field to Description and an entry to its `bindings` method. For experiments,
 // add a field with the same key to simulate.Experiment. Tests fail if any of these is missing.
 package job
 
@@ -31,28 +31,30 @@ type Description struct {
 	// schema file; see docs/reference/schema.md#schema. Nodes must have this schema or an extension
 	// of it. It is optional only for an external model
 	Schema string `yaml:"schema"`
-	// number of training rounds. Default: 20, but a job with default settings, or with trees, trains
-	// until it stops improving; see docs/how-to/run-jobs.md#how-long-a-job-trains
+	// number of training rounds; default: 20. If it is omitted, a job that trains trees or uses
+	// only default settings trains until it stops improving; see
+	// docs/how-to/run-jobs.md#how-long-a-job-trains
 	Rounds uint64 `yaml:"rounds"`
 
 	fedavg.Settings
 
 	WeightCap int64 `yaml:"weight_cap"` // maximum weight of one node's update, in examples
 	// minimum number of updates needed to produce a model; with fewer, the round is retried. With
-	// secure aggregation it must be at least hide_among + colluders, which is then the default
+	// secure aggregation, the default and lowest allowed value is the sum of the hide_among and
+	// colluders settings
 	MinimumCohort uint32 `yaml:"minimum_cohort"`
 	// minimum number of training examples; a node with fewer declines the job
 	MinimumExamples int64 `yaml:"minimum_examples"`
 	// number of updates that a round waits for; 0 means one from every eligible node
 	Goal uint32 `yaml:"goal"`
-	// percentage of extra nodes to invite beyond the goal. A masked job whose goal is close to its
-	// minimum cohort invites 25% more than the minimum cohort
+	// percentage of extra nodes to invite beyond the goal. If a masked job's goal is close to its
+	// minimum cohort, the default invites 25% more nodes than the minimum cohort
 	OverSelection uint32 `yaml:"over_selection_percent"`
-	// invite only nodes whose enrolment token had these labels, such as "region in [1, 2] and tier
-	// = gold"; default: all nodes
+	// condition on the labels of a node's enrolment token, such as "region in [1, 2] and tier =
+	// gold". Only matching nodes are invited; default: all nodes
 	Where string `yaml:"where"`
-	// time limit for one attempt at a round, 100ms to 168h; default: up to 2h while nodes make
-	// progress
+	// time limit for one attempt at a round, 100ms to 168h. By default, an attempt continues for up
+	// to 2h as long as nodes make progress
 	Duration *time.Duration `yaml:"duration"`
 	// how long a round that already has enough nodes waits for other expected nodes
 	Wait time.Duration `yaml:"wait"`
@@ -70,21 +72,22 @@ type Description struct {
 	// 30d. Each day's rows have their own privacy budget. See
 	// docs/explanation/differential-privacy.md#jobs-that-recur
 	Window string `yaml:"window"`
-	// set to none to end the job after its last round without publishing a release
+	// set to "none" to end the job after its last round without publishing a release
 	Publish string `yaml:"publish"`
-	// which round's model is released: last or best. Default: best if the job trains until it stops
-	// improving and has no robust rule, otherwise last
+	// which round's model is released: "last" or "best". The default is "best" if the job trains
+	// until it stops improving and does not use robust aggregation, and otherwise "last"
 	Release string `yaml:"release"`
 	// percentage of nodes that receive a release first, such as 10%; 0% rolls it out to all nodes
 	// at once
 	Canary setting.Percent `yaml:"canary"`
 	// purpose of the job, shown to the officer who approves it and in the audit report
 	Purpose string `yaml:"purpose"`
-	// release to continue training from, such as purchase (the newest release) or purchase@3. The
-	// job inherits its architecture and inputs. With 0 rounds it is released unchanged
+	// release to continue training from, such as "purchase@3", or "purchase" for that model's
+	// newest release. The job inherits the release's architecture and inputs. A job with 0 rounds
+	// publishes the release unchanged
 	Start string `yaml:"start"`
-	// how predictions handle an unknown category or an out-of-range number. With the value answer,
-	// it is treated as missing or as the nearest bound; with refuse, the request returns an error
+	// how predictions handle unexpected input values. "answer" treats an unknown category as
+	// missing, and clamps an out-of-range number to the nearest bound. "refuse" returns an error
 	Unseen string `yaml:"unseen"`
 	// for a boolean label: predictions with at least this probability are flagged as alerts; 0
 	// means no alerts
@@ -93,34 +96,38 @@ type Description struct {
 	// class
 	Unsure float64 `yaml:"unsure"`
 	// whether each node adapts releases to its own rows and serves the resulting personal model;
-	// see docs/explanation/personal-models.md. Default: true for tabular data, unless the job is
-	// private or configures its model beyond architecture: {name: trees}
+	// see docs/explanation/personal-models.md. Default: true for a non-private job on tabular data
+	// that uses default model settings. Selecting "architecture: {name: trees}" does not change
+	// this default
 	Personalise *bool `yaml:"personalise"`
 	// file of public rows on which variants are evaluated; default: the nodes' validation splits
 	Validation string `yaml:"validation"`
-	// file of rows that the coordinators may see. The feddf strategy distils on them, the fltrust
-	// rule trains on them, and student models for texts and images are trained on them
+	// file of rows that the coordinators may see. These rows are used by the "feddf" strategy for
+	// distillation, by the "fltrust" aggregation rule for training, and to train student models for
+	// texts and images
 	Public string `yaml:"public"`
 	// format options for the validation and public files, for anything that choir cannot detect
 	Read dialects.Options `yaml:"read"`
 
-	// maximum quality loss of the int8 variant relative to float32: in AUC, accuracy or NDCG, or as
-	// a fraction of the RMSE. A variant that loses more is not published
+	// maximum quality loss of the int8 variant relative to float32. It is measured as a drop in
+	// AUC, accuracy or NDCG, or as a relative rise in RMSE. A variant that loses more is not
+	// published
 	GateInt8 float64 `yaml:"gate_int8"`
 	// percentage of weights to remove in the pruned-int8 variant, such as 50%; 0% disables the
 	// variant
 	Prune       setting.Percent `yaml:"prune"`
 	GatePruned  float64         `yaml:"gate_pruned"`  // like gate_int8, for pruned-int8
 	GateStudent float64         `yaml:"gate_student"` // like gate_int8, for student variants
-	// whether the quality gates also limit a variant's cross entropy and how far its predictions
-	// differ from float32's; see docs/reference/gates.md. Default: true, but updating an existing
-	// job keeps its value
+	// whether the quality gates also check a variant's cross entropy, and how much its predictions
+	// differ from the float32 model's; see docs/reference/gates.md. Default: true for a new job; an
+	// updated job keeps its current setting
 	GateAnswers *bool `yaml:"gate_answers"`
-	// architecture of the student, a smaller network that is distilled from the model. It is
-	// trained on synthetic rows; for texts, histories and images it needs public rows. {name: none}
-	// disables it
+	// architecture of the student, a smaller network that is distilled from the model. The student
+	// is trained on synthetic rows, but needs public rows if its inputs are texts, histories or
+	// images. Set it to "{name: none}" to train no student
 	Student model.Architecture `yaml:"student"`
-	// width of the student's hidden layer if student is not set; 0 means half of the model's width
+	// width of the student's hidden layer, used if the "student" setting is omitted; 0 means half
+	// of the model's width
 	StudentHidden uint32 `yaml:"student_hidden"`
 	// number of synthetic rows that the student is trained on
 	StudentRows uint32 `yaml:"student_rows"`
@@ -131,9 +138,9 @@ type Description struct {
 	// uses local.learning_rate
 	StudentRate float64 `yaml:"student_rate"`
 
-	// minimum protocol version that a node must support; 0 means any. Setting it to 4 also selects
-	// the newest defaults, even if there are older nodes; a lower value selects the defaults of
-	// that protocol version
+	// minimum protocol version that a node must support; 0 means any. A nonzero value also selects
+	// that version's default settings. The value 4 selects the newest defaults, even if some nodes
+	// are older
 	Protocol uint32 `yaml:"protocol"`
 	// if goal is not set: percentage of the active nodes that must be online for a round to open
 	PresentPercent uint32        `yaml:"present_percent"`

@@ -19,7 +19,7 @@ import (
 const ChunkBytes = 256 << 10
 
 const (
-	streamWindow = 1 << 20 // per-stream flow-control window: four chunks
+	streamWindow = 1 << 20 // per-stream flow-control window, equal to 4 * ChunkBytes
 	connWindow   = 2 << 20
 	// Per-connection buffer sizes. They are small because a connection may be idle for a long time,
 	// and TLS returns at most 16 KiB per read.

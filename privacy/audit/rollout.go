@@ -6,8 +6,8 @@ import (
 )
 
 // RolledOut records the percentage of nodes that receive a release. For a new canary or a rollback,
-// the Released record comes next in the log. If no Released record follows, the record promotes an
-// existing canary to all nodes.
+// the next record in the log is a [Released] record. Otherwise, RolledOut promotes an existing
+// canary to all nodes.
 type RolledOut struct {
 	Model   string
 	Version uint64

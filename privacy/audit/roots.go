@@ -32,8 +32,8 @@ type RootRotated struct {
 	TimeMS  int64
 }
 
-// Certified holds new certificates for a coordinator's own key (Chain) and for the key with which
-// it issues certificates (Issuer).
+// Certified holds two new certificates for a coordinator. `Chain` certifies the coordinator's own
+// key. `Issuer` certifies the key with which the coordinator issues certificates.
 type Certified struct {
 	Name   string
 	Chain  [][]byte
@@ -50,7 +50,7 @@ type CoordinatorRenewed struct {
 // OfficerAdmitted adds the key of a privacy officer to the federation. The record is signed with
 // the root key. If Replaces is set, it identifies an older officer key, which becomes invalid.
 type OfficerAdmitted struct {
-	Key, Replaces [32]byte // SHA-256 of public keys; Replaces may be zero
+	Key, Replaces [32]byte // SHA-256 digests of the new and old public keys; Replaces may be zero
 	Name          string
 	Signature     []byte
 }

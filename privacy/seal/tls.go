@@ -13,7 +13,8 @@ import (
 // ServerTLS returns the TLS configuration for a coordinator's listener. A client certificate is
 // optional, because enrolling nodes have none. If a client presents one, it must be valid, and the
 // `check` callback must accept it. The server sends all of the federation's root certificates after
-// its own certificate. They are for clients that know only a root's fingerprint or an earlier root.
+// its own certificate. Clients need these roots if they know only a root's fingerprint or an
+// earlier root.
 //
 // The `now` and `check` callbacks are called at each handshake. `check` must not be nil, and must
 // reject revoked certificates. It runs before the client has proved possession of its key, so it

@@ -5,14 +5,15 @@ import (
 	"math/bits"
 )
 
-// Each masked input carries a linear checksum, called the check word. The checksum of a vector x is
-// the sum of r[i]·x[i] modulo this prime. The coefficients r are public, and are derived from the
-// group's agreed parameters (View). Because the checksum is linear, the inputs' checksums add up to
-// the checksum of their exact sum. A sum that overflowed, or that still contains part of a mask,
-// has a different checksum.
+// prime is the modulus of the checksum (the "check word") that each masked input carries. The
+// checksum of a vector x is the sum of r[i]·x[i] modulo prime. The coefficients r are public, and
+// are derived from the group's agreed parameters (see View). The checksum is linear, so adding the
+// inputs' checksums gives the checksum of the correct sum. A sum that overflowed, or that still
+// contains part of a mask, has a different checksum.
 //
-// A modulus of 2^64 would miss a 64-bit overflow, and would let two flipped top bits cancel. With a
-// prime modulus and non-zero coefficients, a single overflow or flipped bit is always detected.
+// A modulus of 2^64 would miss a 64-bit overflow. It would also miss two flipped top bits, which
+// would cancel each other. With a prime modulus and non-zero coefficients, a single overflow or
+// flipped bit is always detected.
 //
 // Each node also masks its checksum, with masks that are uniform modulo the prime. The coordinator
 // therefore learns only the checksum of the sum. The checksum does not protect against a Byzantine

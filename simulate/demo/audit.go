@@ -69,10 +69,9 @@ func (d *demo) recount(ctx context.Context) error {
 // receiptTimeout is how long a node may take to get the receipt of a counted update.
 const receiptTimeout = 10 * time.Second
 
-// awaitRecount waits until the nodes have a receipt for every update in the audit log, and returns
-// the comparison of the receipts with the log. It must wait because the last receipts arrive after
-// the job has finished. After receiptTimeout, it returns the comparison without the missing
-// receipts.
+// awaitRecount compares the nodes' receipts with the audit log. The last receipts arrive after the
+// job has finished, so it first waits until every update in the log has a receipt. After
+// receiptTimeout, it stops waiting and compares the receipts that have arrived.
 func (d *demo) awaitRecount(ctx context.Context, records []audit.Record) recount.Tally {
 	late := time.NewTimer(receiptTimeout)
 	defer late.Stop()

@@ -113,10 +113,10 @@ func (s *SnapshotStore) Verify() (newest raft.SnapshotMeta, err error) {
 	return newest, nil
 }
 
-// anchor makes sure that the log has an entry with the index and term of the newest snapshot, and
-// adds a no-op entry if it does not. A snapshot received from another replica arrives without such
-// an entry. If the leader then resent the entries after the snapshot, Raft would find no preceding
-// entry and would request the same snapshot forever.
+// anchor adds a no-op entry to the Raft log, unless the log already has an entry with the newest
+// snapshot's index and term. That entry is missing if the snapshot came from another replica. Raft
+// needs it when the leader resends the entries that follow the snapshot. Without it, Raft would
+// request the same snapshot forever.
 //
 // The no-op entry becomes the first entry in the log. It is never sent or applied, because a
 // replica that needs this index receives the snapshot instead.

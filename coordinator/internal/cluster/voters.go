@@ -13,8 +13,8 @@ import (
 
 // Voter describes one of the initial coordinators of a federation.
 type Voter struct {
-	Name    string   // name in its certificate; also its Raft server id
-	Address string   // host:port at which nodes and peers reach it
+	Name    string   // name in the coordinator's certificate; also the Raft server id
+	Address string   // host:port at which nodes and other coordinators connect
 	Chain   [][]byte // DER certificate chain, leaf first, without the root
 }
 
@@ -144,10 +144,9 @@ func (r *Replica) HasUnknownServer(s *state.State) bool {
 	})
 }
 
-// checkApproval prevents a new coordinator from reusing the name of a removed coordinator too
-// early. It rejects the command that approves the new coordinator while the old one is still in the
-// Raft configuration. Otherwise the new coordinator would inherit the old one's vote, despite
-// having an empty log. All other commands are accepted.
+// checkApproval rejects a command that approves a new coordinator under the name of a removed
+// coordinator that is still in the Raft configuration. The new coordinator has an empty log, so it
+// must not inherit the removed one's vote. All other commands are accepted.
 func (r *Replica) checkApproval(command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil || cmd.GetApproveCoordinator() == nil {

@@ -97,9 +97,13 @@ func (rs *Rounds) evaluatePublic(
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
 		cmd.Served = vs[i].Evaluation
 	}
-	// vs starts with the n variants of the last round's model. The n variants of the best round's
-	// model may come next, and then the currently served model. To exclude the served model, round
-	// the length of vs down to a multiple of n.
+	// The slice vs holds, in this order:
+	//
+	//   - the n variants of the last round's model
+	//   - optionally, the n variants of the best round's model
+	//   - optionally, the currently served model
+	//
+	// Rounding the length down to a multiple of n excludes the served model.
 	last, best := vs[:n], vs[n:len(vs)/n*n]
 	cmd.Validation, cmd.Round, cmd.Variants = p.spec.Validation, j.Trained, last
 	if len(best) > 0 && p.better(best[0], last[0]) {
@@ -136,8 +140,8 @@ func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (
 	return uint32(min(max(math.Round(ratio*1e6), 1), math.MaxUint32)), nil
 }
 
-// publicEvaluator returns a function that evaluates a model with the given predictor. The function
-// uses the job's public validation set, or synthetic rows if the job has no such set.
+// publicEvaluator returns a function that evaluates a model, given the model and its predictor. The
+// function uses the job's public validation rows, or synthetic rows if the job has none.
 func (rs *Rounds) publicEvaluator(
 	ctx context.Context, j *state.Job, p *ParsedJob,
 ) (func(*model.Model, task.Predictor) (model.Evaluation, error), error) {
@@ -181,9 +185,9 @@ func (rs *Rounds) publicEvaluator(
 			return task.EvaluateByBatch(t, predictor, m.Network.Outputs(), m.Statistics, rows,
 				owned.Before(rows)...), nil
 		}
-		// The schemas differ, so m is the currently served model, which was trained before the
-		// job's schema changed. Evaluate m with the schema and statistics of the job's current
-		// model, so that the two models can be compared.
+		// m has a different schema from the job. It must therefore be the served model, trained
+		// before the job's schema changed. To make m comparable with the job's new model, evaluate
+		// it with the new model's schema and statistics.
 		own, err := rs.LoadModel(ctx, j.Model)
 		if err != nil {
 			return e, err

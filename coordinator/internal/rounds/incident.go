@@ -60,9 +60,9 @@ type offence struct {
 }
 
 // isNewOffence reports whether the audit log would record a node's protocol violation. The log
-// accepts violations only for a job's latest attempt. It records a node's first violation in that
-// attempt, and a further violation only if it is more serious, such as sending two different
-// updates.
+// accepts violations only for a job's latest attempt, and always records a node's first violation
+// in that attempt. It records a later violation only if it is more serious than the recorded one.
+// Sending two different updates is an example of a serious violation.
 func isNewOffence(s *state.State, o offence) bool {
 	j, ok := s.Jobs[o.id.Job]
 	if !ok {

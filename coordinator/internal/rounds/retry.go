@@ -7,10 +7,10 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// failureTime returns the current time in Unix milliseconds, for use in a Raft command that may
-// make a job fail. A recurring job needs this time to schedule its retry. failureTime returns 0 if
-// the job is not recurring. It also returns 0 while some coordinators run an older version, because
-// they would reject a command with this time.
+// failureTime returns the timestamp for a Raft command that may make a job fail. A recurring job
+// uses the timestamp to schedule its retry. It is the current time in Unix milliseconds, or 0 if
+// the job is not recurring. It is also 0 while some coordinators run an older version, because they
+// would reject a command that has a timestamp.
 func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	j := s.Jobs[job]
 	if j == nil || j.MustSpec().EveryMs == 0 || !protocol.RunOutcomes.In(s.Speaks()) {
@@ -19,8 +19,8 @@ func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	return rs.Config.Now().UnixMilli()
 }
 
-// WhyNoQuorum explains why a job is idle, if the cause is that too few nodes evaluated its last
-// run. Otherwise it returns "".
+// WhyNoQuorum returns an explanation if a job is idle because too few nodes evaluated its last run.
+// Otherwise it returns "".
 func (rs *Rounds) WhyNoQuorum(ctx context.Context, s *state.State, j *state.Job) string {
 	if j.Shown() != state.JobResting || j.Ending.Outcome != state.RunHeld {
 		return ""

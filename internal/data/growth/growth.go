@@ -1,8 +1,9 @@
 // Package growth extends a table's schema with the new categories, ids and value ranges found in
-// imported rows. File readers pass values through a Growth, which New creates. Only the node's own
-// schema grows; a job's schema never does.
+// imported rows. File readers pass values through a [Growth], which [New] creates. Only the node's
+// own schema grows; a job's schema never does.
 //
-// Package model/data has aliases of these types, so their exported methods and fields are public.
+// Package model/data re-exports this package's types as aliases. Their exported methods and fields
+// are therefore part of choir's public API.
 package growth
 
 import (
@@ -22,9 +23,9 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// Growth holds a copy of a schema and, if the schema has Grow set, extends the copy with the new
-// categories, ids and ranges of the values that are read. Categories are only appended and ranges
-// only widen, so earlier rows stay valid. A Growth is not safe for concurrent use.
+// Growth holds a copy of a schema. If the schema's Grow field is set, Growth adds new categories,
+// ids and value ranges to the copy as values are read. Categories are only appended and ranges only
+// widen, so earlier rows stay valid. A Growth is not safe for concurrent use.
 //
 //	g := growth.New(schema)
 //	_, err := readers.CSV{Growth: g}.Read(file, "monday.csv", schema, each)
@@ -37,8 +38,8 @@ type Growth struct {
 	// words maps each column's known categories or ids to the numbers that represent them in a row.
 	// A column's map is built on first use.
 	words []map[string]float64
-	// unknown counts, for each column, the values that could not be added to the schema and were
-	// read as missing instead.
+	// `unknown` holds a count for each column. It is the number of values that were read as missing
+	// because they could not be added to the schema.
 	unknown []int
 	// nulls records, for each column, the words such as None that were read as missing values.
 	nulls []nullWords
@@ -59,10 +60,10 @@ type change struct {
 	unknown bool // the value was read as missing; the column did not change
 }
 
-// nullWords counts the words in one column, such as None, that were read as missing values because
-// they are not in the column's vocabulary. These words are reported to the user, because they may
-// be real categories. They are tracked separately from schema changes, because readers accept them
-// whether or not the schema can grow.
+// nullWords counts words such as "None" that were read as missing values in one column, because
+// they are not in its vocabulary. These words are reported to the user, because they may be real
+// categories. They are not tracked as schema changes, because file readers accept them even if the
+// schema cannot grow.
 type nullWords struct {
 	count int
 	first []string // the first few distinct words
@@ -119,8 +120,9 @@ func (g *Growth) commit() {
 	}
 }
 
-// endNulls is called at the end of a row. It forgets which of the row's words, such as "None", were
-// read as missing values. If `counts` is true, it first adds those words to each column's total.
+// endNulls is called at the end of a row. It clears the list of the row's words, such as "None",
+// that were read as missing values. If the argument is true, those words are first counted in each
+// column's total.
 func (g *Growth) endNulls(counts bool) {
 	const shown = 5
 	for k := 0; g.nullInRow && k < len(g.nulls); k++ {
@@ -166,7 +168,7 @@ func (g *Growth) edit(k int) *schemas.Column {
 	return &g.schema.Columns[k]
 }
 
-// lists reports whether column k has a vocabulary that may grow.
+// lists reports whether column k has a list of categories or ids that may grow.
 func (g *Growth) lists(k int) bool {
 	c := &g.schema.Columns[k]
 	return g.schema.Grow && len(c.Categories) > 0 && c.Part == ""
@@ -427,8 +429,9 @@ func (g *Growth) cover(k int, values []float64) {
 			g.raiseHistories(c)
 		case x < c.Min && c.Kind == schemas.Numeric:
 			g.edit(k).Min, _ = schemas.PaddedRange(x, was.Max)
-			// LongTail applies log(1+x), so turn it off if the range now includes negative values.
-			// This changes only the table's schema, not the schemas of jobs.
+			// The LongTail option transforms values with log(1+x), so turn it off if the range now
+			// includes negative values. This changes only the table's schema, not the schemas of
+			// jobs.
 			c.LongTail = c.LongTail && c.Min >= 0
 		case x < c.Min && c.Kind == schemas.ID:
 			g.edit(k).Min = 1
@@ -463,9 +466,9 @@ func (g *Growth) Rebase(
 	}, nil
 }
 
-// Outdated compares the schema that g started from with a newer version of that schema. It reports
-// whether one of the original categories has since been removed and replaced by a placeholder. If
-// so, the rows that g has read must be converted with Rebase, even if they did not extend the
+// Outdated reports whether the schema `later` has replaced one of g's initial categories with a
+// placeholder. `later` is a newer version of the schema that g started from. If the result is true,
+// the rows that g has read must be converted with Rebase, even if those rows added nothing to the
 // schema.
 func (g *Growth) Outdated(later *schemas.Schema) bool {
 	return later != g.from && g.from.Grow && !slices.EqualFunc(later.Columns, g.from.Columns,
@@ -490,8 +493,8 @@ func extends(c, was schemas.Column) bool {
 	return reflect.DeepEqual(c, was)
 }
 
-// adopt converts the values of column k in place. They are encoded for the schema `from`, and adopt
-// re-encodes them for g's schema.
+// adopt converts the values of column k in place, from their encoding in the schema `from` to their
+// encoding in g's schema.
 func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error) {
 	c := &from.Columns[k]
 	if schemas.Gathered(c) {
@@ -520,9 +523,9 @@ func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error
 	return err
 }
 
-// strictError takes the error for a value v that column k rejected. If the schema would have
-// accepted v with Grow set, the returned error also matches ErrStrict. Otherwise the error is
-// returned unchanged.
+// strictError is called when column k has rejected the value v with the error err. It checks
+// whether v would be accepted if the schema's Grow field were set. If so, it returns an error that
+// also matches ErrStrict. Otherwise it returns err.
 func (g *Growth) strictError(k int, v any, err error) error {
 	if g == nil || g.schema.Grow || err == nil {
 		return err

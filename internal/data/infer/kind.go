@@ -26,7 +26,7 @@ const (
 	// Free text rarely repeats: on average, each distinct value occurs in fewer than this many
 	// rows.
 	rowsPerText        = 2
-	valuesPerNonNumber = 10 // a mostly numeric column has at most 1 non-number in this many values
+	valuesPerNonNumber = 10 // a column is mostly numeric if at most 1 in 10 values is not a number
 )
 
 // inferKind infers the column's kind, or marks the column as ignored.
@@ -223,8 +223,9 @@ func (p *profile) isConversational() bool {
 // asText sets that limit high enough for most values.
 func (p *profile) asText() {
 	const (
-		// perLetter is the number of n-grams to allow per letter of an average text. A letter
-		// yields about 1.5 n-grams, so texts of twice the average length still fit.
+		// perLetter sets the limit on a text's n-grams: the limit is perLetter times the average
+		// number of letters. A letter yields about 1.5 n-grams, so a text of twice the average
+		// length stays within the limit.
 		perLetter = 3
 		step      = 32
 	)
@@ -254,8 +255,9 @@ func (p *profile) counts() map[string]int {
 	return counts
 }
 
-// asCategory makes the column a category that lists its frequent, non-personal values. It returns
-// false if there are too many such values, or if they cover too few rows.
+// asCategory makes the column a category column. Its categories are the values that are frequent
+// and do not look like personal data. It returns false if there are too many such values, or if
+// they cover too few rows.
 func (p *profile) asCategory(rows int) bool {
 	var words []string
 	covered, withheld, counts := 0, 0, p.counts()

@@ -211,6 +211,6 @@ func YearFirst(text, order string) string {
 	default:
 		year = "20" + year
 	}
-	dash := func(number string) string { return "-0"[:3-len(number)] } // zero-pads a single digit
+	dash := func(number string) string { return "-0"[:3-len(number)] } // "-0" before a single digit
 	return strings.TrimSpace(year + dash(month) + month + dash(day) + day + " " + m[5])
 }

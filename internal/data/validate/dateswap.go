@@ -16,14 +16,14 @@ type DateSwap struct {
 
 	// last holds the first characters of the previous date, so that a repeated date can be skipped.
 	last string
-	// far is true if some date suggests a swap. Such a date is weeks away from the table's newest
-	// row, but would be only days away with day and month swapped.
+	// `far` is true if some date suggests that day and month are swapped. Such a date is weeks away
+	// from the table's newest row, but would be only days away if its day and month were exchanged.
 	far      bool
 	ruledOut bool // ruledOut is true if some date shows that day and month are not swapped.
 }
 
-// Add checks one date of the file. `typical` is the day and month order with which the date was
-// parsed. That order was saved from earlier imports.
+// Add checks one date of the file. The argument `typical` is the day/month order that was saved
+// from earlier imports and used to parse this date.
 func (s *DateSwap) Add(text, typical string) {
 	const day, weeks, days = 24 * time.Hour, 20, 7
 	start, newest := text[:min(len(text), len(time.DateOnly))], s.Newest

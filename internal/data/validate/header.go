@@ -95,14 +95,14 @@ type lineStats struct {
 	// `words` is the number of columns in which this line has a word, but the rows below have
 	// numbers or dates.
 	words int
-	// `numbers` lists this line's numbers and dates, in those columns where the rows below also
-	// have numbers or dates.
+	// `numbers` lists this line's numbers and dates. It covers only the columns in which the rows
+	// below also have numbers or dates.
 	numbers []string
 	// `repeated` is the number of words in this line that occur again further down in the same
 	// column.
 	repeated int
-	// `others` counts the line's words that look out of place: the word never occurs again in its
-	// column, although values in that column usually repeat.
+	// `others` counts this line's words that look out of place. A word looks out of place if it
+	// never occurs again in a column whose values usually repeat.
 	others int
 }
 
@@ -115,8 +115,8 @@ func compareLine(line []string, rows [][]string) (l lineStats) {
 		numbers, words, seen := 0, 0, map[string]bool{}
 		for _, row := range rows {
 			if k >= len(row) || slices.Equal(row, line) && len(line) > 1 && !isNumber(cell) {
-				// Skip missing cells and copies of the line itself, because concatenated files
-				// repeat their header.
+				// Skip a row that has no cell in this column. Also skip a row that is identical to
+				// the line being examined, because concatenated files repeat their header.
 				continue
 			}
 			text := strings.TrimSpace(row[k])

@@ -85,13 +85,14 @@ func appendBlock[T int32 | int64](dst []byte, v []T, s *scratch) []byte {
 	return w.close()
 }
 
-// splitRuns stores the non-zero integers of v in `values`. For each of them, it stores the number
-// of zeros directly before it in `runs`. It returns n, the number of non-zero integers. If n <
-// len(v), it may also overwrite runs[n].
+// splitRuns run-length encodes the zeros in v, and returns n, the number of non-zero integers. It
+// stores the i-th non-zero integer in values[i], and the number of zeros directly before that
+// integer in runs[i]. If v contains a zero, runs[n] may be overwritten too.
 func splitRuns[T int32 | int64 | uint64](v []T, runs, values []uint64) (n int) {
 	i := 0
-	// Record the positions of the non-zero integers, four at a time. The loop avoids testing them
-	// with branches, which the processor could not predict.
+	// Record the positions of the non-zero integers, examining four integers at a time. The loop
+	// does not branch on whether an integer is zero, because the processor could not predict such a
+	// branch.
 	for ; i+4 <= len(v) && n+4 <= len(runs); i += 4 {
 		four, places, at := v[i:i+4:i+4], runs[n:n+4:n+4], uint64(i)
 		a := boolToInt(four[0] != 0)
@@ -163,8 +164,8 @@ func joinRuns[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 3
 			return false
 		}
 		minus := uint64(signs[uint(i)/32%(Block/32)] >> (uint(i) % 32) & 1)
-		// values[i] is the decoded integer's magnitude minus one. For a positive integer, x is the
-		// integer itself. For a negative integer, x is its bitwise complement.
+		// values[i] is the magnitude of the decoded integer, minus one. If the integer is positive,
+		// x is the integer itself. If it is negative, x is its bitwise complement.
 		x := values[i] + 1 - minus
 		union |= x
 		dst[at] = T(x ^ -minus)

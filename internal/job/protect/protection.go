@@ -20,11 +20,15 @@ type Protection interface {
 	// Check returns an error unless the settings have been completed by Plan and are compatible
 	// with the schema. schema may be nil.
 	Check(schema *schemas.Schema) error
-	// Costs returns three amounts of privacy budget: what a node spends once per job (entry), what
-	// it spends in each training round (round), and the job's limit on the total (budget). All
-	// three are nil for a job without differential privacy.
+	// Costs returns three amounts of privacy budget, which are nil for a job without differential
+	// privacy:
+	//
+	//   - entry: what a node spends once per job
+	//   - round: what a node spends in each training round
+	//   - budget: the job's limit on the total
 	Costs() (entry, round, budget []int64)
-	// Statistics computes the federated statistics from the sum of a statistics round.
+	// Statistics computes the column statistics over all nodes, from the summed updates of a
+	// statistics round.
 	Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Statistics, error)
 	// Caveat returns a note or warning for the person who submits the job, or "" if there is none.
 	Caveat(job string) string

@@ -37,8 +37,8 @@ func Sweep(path string) error {
 	} else if err != nil {
 		return err
 	}
-	// The crash may have happened before the key file was replaced. In that case the hard link
-	// still points to the keys that are in use. Remove the link, but do not overwrite those keys.
+	// If the crash happened before the key file was replaced, the hard link still points to the
+	// keys that are in use. In that case, remove the link without overwriting its content.
 	now, unread := os.ReadFile(path)
 	if unread != nil || string(old) == string(now) {
 		return os.Remove(linkOf(path))

@@ -1,12 +1,12 @@
-// Package sweep runs the experiments of choir simulate. It stores each run in its own directory and
-// resumes interrupted runs.
+// Package sweep runs the experiments of `choir simulate`. It stores each run in its own directory
+// and resumes interrupted runs.
 //
-// Run runs a sweep: several setups, each with several seeds. One setup with one seed is called a
-// cell.
+// [Run] performs a sweep, which is a set of experiments (setups), each repeated with several seeds.
+// A run of one setup with one seed is called a cell.
 //
 //	r, err := sweep.Run(ctx, sweep.Config{Setups: setups, Dir: "rates", Loader: loader})
 //
-// RunOne runs a single experiment, and ReadRuns collects finished runs for a report.
+// [RunOne] runs a single experiment, and [ReadRuns] collects finished runs for a report.
 package sweep
 
 import (
@@ -44,11 +44,12 @@ type Config struct {
 
 // Progress is the state of a running sweep.
 type Progress struct {
-	// numbers of all runs and of finished runs; a failed run counts as finished
+	// Cells is the number of runs. FinishedCells is the number that have finished or failed.
 	Cells, FinishedCells   int
 	Rounds, FinishedRounds int
-	// SkippedRounds is the number of rounds that count as finished without being run. Either an
-	// earlier sweep has run them, or their run reached its target early.
+	// SkippedRounds is the number of rounds that count as finished although this sweep did not
+	// execute them. A round is skipped if an earlier sweep executed it, or if its experiment
+	// reached the target early.
 	SkippedRounds int
 }
 
@@ -59,7 +60,7 @@ type Result struct {
 	Rejected     []Failure    // runs that did not start because their settings are invalid
 	Failed       []Failure    // runs that failed or diverged
 	Skipped      int          // number of runs that were skipped because they had already finished
-	// number of runs that were skipped because another version of choir had finished them
+	// how many of the skipped runs were finished by another version of choir
 	OtherVersion int
 	Report       *report.Report
 	Page         string // path of the HTML report; empty if there are no runs
@@ -213,8 +214,8 @@ func (s *sweeper) runCell(ctx context.Context, c cell, workers int) {
 	}
 }
 
-// addRounds adds finished rounds to the progress. The skipped argument is how many of those rounds
-// did not need to run.
+// addRounds adds finished rounds to the sweep's progress. `skipped` is how many of those rounds did
+// not need to run.
 func (s *sweeper) addRounds(rounds, skipped int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,8 +1,9 @@
-// Package catalogue defines the named architectures, such as cnn and wide-deep, and derives smaller
-// student architectures for distillation. [Named] looks up an architecture, and [Half] derives a
-// student. The package only builds specs; package nn compiles and runs them.
+// Package catalogue defines the named architectures, such as "cnn" and "wide-deep", and derives
+// smaller student architectures for distillation. [Named] looks up an architecture, and [Half]
+// derives a student. The package only builds specs; package nn compiles and runs them.
 //
-// Functions that package model exports under the same name are documented there.
+// Package model re-exports some of these functions under the same names. See that package for their
+// documentation.
 package catalogue
 
 import (
@@ -148,8 +149,8 @@ func logisticRegression(b *builder, outputs int) {
 }
 
 // linearSVM builds a linear SVM with the squared hinge loss, which is differentiable at the margin
-// (see hinge in package losses). To use the standard hinge loss, define the same layer with loss
-// hinge in an architecture file.
+// (see `hinge` in package losses). For the standard hinge loss, write an architecture file with the
+// same layer and set its loss to "hinge".
 func linearSVM(b *builder, outputs int) {
 	b.flatten()
 	b.dense(outputs, "")

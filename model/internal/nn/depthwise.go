@@ -18,8 +18,8 @@ func (d *depthwise) taps() int { return d.kernel * d.kernel }
 func (d *depthwise) row() int { return d.columns * d.channels }
 
 // work returns the size of the backward pass's temporary buffer. For each kernel position, the
-// buffer holds one image row of repeated weights or of gradient sums. It also has space for a
-// scratch row.
+// buffer has space for an image row of repeated weights and an image row of gradient sums. The rest
+// is scratch space.
 func (d *depthwise) work(int) int { return (2*d.taps() + 2) * d.row() }
 
 // tile fills dst with repetitions of v.
@@ -54,8 +54,12 @@ func (d *depthwise) inputRow(tap, y int) (row int, ok bool) {
 }
 
 // eachTap calls f for every output row and every kernel position (tap) that contributes to that
-// row. The arguments of f are the tap, the offset of the output row (out), the affected range [lo,
-// hi) within that row, and the offset of the first input value (in).
+// row. The arguments of f are:
+//
+//   - tap: the kernel position
+//   - out: the offset of the output row
+//   - lo, hi: the half-open range of the row that the tap affects
+//   - in: the offset of the first input value
 func (d *depthwise) eachTap(n int, f func(tap, out, lo, hi, in int)) {
 	for i := range n * d.rows {
 		for tap := range d.taps() {
@@ -78,9 +82,9 @@ func (d *depthwise) forward(p *pass) {
 	}
 }
 
-// convolveFrom computes output row i of the batch, starting at column x, and returns the number of
-// columns computed. It computes either one window at the left or right edge, or all windows between
-// the edges.
+// convolveFrom computes part of output row i of the batch, starting at column x. It returns the
+// number of columns computed. If the kernel overlaps the left or right padding at x, it computes
+// only that column. Otherwise it continues until the kernel reaches the right edge of the image.
 func (d *depthwise) convolveFrom(p *pass, i, x int) int {
 	top, left, n := i%d.rows*d.stride-d.padding, x*d.stride-d.padding, d.channels
 	row, column := max(top, 0), max(left, 0)
@@ -95,8 +99,9 @@ func (d *depthwise) convolveFrom(p *pass, i, x int) int {
 	return t.Windows
 }
 
-// gather returns n values from x, taking all channels of every stride-th pixel. If the stride is 1,
-// it returns a slice of x. Otherwise it copies the values into the buffer `spare`.
+// gather returns n values from x. It steps through the pixels of x by d.stride, and takes all
+// channels of each pixel that it visits. If the stride is 1, it returns a slice of x. Otherwise it
+// copies the values into the buffer `spare`.
 func (d *depthwise) gather(spare, x []float32, n int) []float32 {
 	if d.stride == 1 {
 		return x[:n]

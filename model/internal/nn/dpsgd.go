@@ -38,11 +38,13 @@ type Private struct {
 	// those to use in the next step. The indices must be distinct, and there may be none. Train
 	// does not modify the slice.
 	Sample func(units int) []int32
-	// Draw supplies the examples for each step when the data does not fit in memory. It is used
-	// instead of the Sample and Units fields. It must sample the privacy units (examples or users)
-	// and pass them to the `add` callback, without splitting a unit across calls. The callback's
-	// last argument has the same format as the Units field. If Draw returns an error, training
-	// stops.
+	// Draw supplies the examples for each step when the data does not fit in memory. It replaces
+	// the Sample and Units fields.
+	//
+	// Draw must sample the privacy units (examples or users) and pass their examples to the `add`
+	// callback. It may call `add` several times, but must pass all examples of one unit in the same
+	// call. The callback's last argument has the same format as the Units field. If Draw returns an
+	// error, training stops.
 	Draw func(add func(x, y []float32, units [][]int32)) error
 	// Noise adds noise in place to the sum of the clipped gradients, which has one value per
 	// parameter.

@@ -13,32 +13,38 @@ type Standing struct {
 	Holds     []Held   `json:"holds,omitempty"`
 }
 
-// Held reports, for the node's status, that the privacy budget of some rows is blocked (see Hold).
-// These rows arrived on or before LastDay and were restored from a backup. Their budget is treated
-// as exhausted until the amount that was really spent is known.
+// Held is an entry in the node's status. It reports that the privacy budget of some rows is blocked
+// (see Hold). These rows arrived on or before LastDay and were restored from a backup. Their budget
+// is treated as exhausted until the node learns how much of it was really spent.
 type Held struct {
 	From string `json:"from,omitempty"` // the node that made the backup; empty if unknown
-	// Own is true if the node restored its own backup, and the ledger in the backup was newer than
-	// the ledger on disk. The ledger on disk may then be missing some spending.
+	// Own is true if the node restored its own backup, and the backup's privacy ledger was newer
+	// than the ledger on disk. The ledger on disk may then omit some of the budget that was spent.
 	Own bool `json:"own,omitempty"`
-	// Lost is true if the node's ledger was lost. The budget of rows that arrive after LastDay is
-	// then blocked too.
+	// Lost is true if the node's privacy ledger was lost. In that case the privacy budget is
+	// blocked for all rows, even those that arrive after LastDay.
 	Lost bool `json:"lost,omitempty"`
 	// LastDay is a date such as 2026-12-31. Rows that arrived on or before this day have their
 	// privacy budget blocked.
 	LastDay string `json:"last_day"`
-	// Claim is set while the node is asking the coordinators to unblock its privacy budget. It
-	// names the evidence of how much the node that made the backup had spent. The values are
-	// "final" (that node's signed final ledger), "log" (the audit log) and "unspent" (it spent
-	// nothing).
+	// Claim is set while the node is asking the coordinators to unblock its privacy budget. The
+	// request must show how much budget was spent by the node that made the backup. Claim names the
+	// evidence:
+	//
+	//   - "final": that node's signed final ledger
+	//   - "log": the audit log
+	//   - "unspent": that node spent nothing
 	Claim string `json:"claim,omitempty"`
 	// Refused is the reason why the last request to unblock the budget was rejected.
 	Refused string `json:"refused,omitempty"`
 }
 
-// Standing reports how restores and retirement have affected the node's privacy budget. It lists
-// the rows whose budget is blocked, the nodes whose spending this node has inherited, and this
-// node's successor. It returns nil if there is nothing to report.
+// Standing reports how restoring backups and retiring nodes have affected this node's privacy
+// budget. It returns nil if there is nothing to report. The report lists:
+//
+//   - the rows whose budget is blocked
+//   - the nodes whose spending this node has inherited
+//   - the node to which this node's ledger was transferred
 func (k *Succession) Standing() *Standing {
 	e := k.Read().Succession
 	if e.Successor == "" && len(e.Holds)+len(e.Lifted) == 0 {

@@ -7,15 +7,16 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// RangeCounter counts values that are outside the range of a job's column statistics. Examples are
-// a category that did not occur when the statistics were computed, and a number far above those
-// that did.
+// RangeCounter counts values that are out of range according to a job's column statistics. One
+// example is a category that did not occur when the statistics were computed. Another is a number
+// far above all numbers in the statistics.
 type RangeCounter struct {
 	counts *review.ColumnCounts
 	checks []rangeCheck
 }
 
-// rangeCheck defines which values of one column are outside the range of the statistics.
+// rangeCheck defines which values of one column are out of range, according to the job's column
+// statistics.
 type rangeCheck struct {
 	count     *int64
 	offset    int
@@ -26,12 +27,14 @@ type rangeCheck struct {
 	missing bool // whether a missing value is out of range
 }
 
-// NewRangeCounter returns a RangeCounter that adds to counts. counts must have one entry per column
-// of the statistics' schema.
+// NewRangeCounter returns a RangeCounter that adds its results to `counts`, which must have one
+// entry per column of the statistics' schema.
 //
-// It skips columns for which new statistics would make no difference: ids, texts and pixels, which
-// have no statistics, and the inputs of imported models, which are not normalised. It also skips
-// the components of a timestamp, because new values such as the next month are expected.
+// The counter shows whether new statistics are needed, so it skips these columns:
+//
+//   - ids, texts and pixels, which have no statistics
+//   - the inputs of imported models, which are not normalised
+//   - the components of a timestamp, in which new values such as the next month are expected
 func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *RangeCounter {
 	b, schema := &RangeCounter{counts: counts}, stats.Schema()
 	counts.PastRows = stats.Rows()
@@ -66,9 +69,10 @@ func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *Ra
 
 // byCategories marks a category as out of range if it does not occur in the column's statistics.
 //
-// It returns an estimate of how many values in a new sample of the same size would have such an
-// unseen category. The estimate is the number of categories that occurred exactly once (the
-// Good-Turing estimate; Good, 1953, "The population frequencies of species").
+// Even without drift, new rows contain some unseen categories. The result estimates how many, in a
+// new sample as large as the one behind the statistics. It is the number of categories that
+// occurred exactly once (the Good-Turing estimate; Good, 1953, "The population frequencies of
+// species").
 func (k *rangeCheck) byCategories(seen schemas.Seen) (past float64) {
 	for _, share := range seen.Shares {
 		rows := math.Round(share * float64(seen.Values))
@@ -88,15 +92,15 @@ func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past flo
 		// rounding is the maximum relative error of a stored quantile, which may be rounded below
 		// its true value.
 		rounding = 0x1p-18
-		// belowFirst limits how many values are assumed to lie below the first quantile: at most an
-		// eighth as many as in one quantile bin. With piecewise-linear input encoding, the true
-		// number is at most a sixteenth of a bin.
+		// belowFirst caps the estimated number of values below the first quantile. Its unit is one
+		// bin, which is the number of values between two adjacent quantiles. With piecewise-linear
+		// input encoding, the true number is at most 1/16 of a bin.
 		belowFirst = 1. / 8
 	)
 	first, last := seen.Quantiles[0], seen.Quantiles[len(seen.Quantiles)-1]
-	// The slack function returns the maximum rounding error of a quantile. In a column with a
-	// narrow range, quantiles are stored as offsets from the column's minimum. Their error then
-	// depends on the width of the range.
+	// `slack` returns the maximum rounding error of a stored quantile. The error is normally
+	// relative to the quantile's value. In a column with a narrow range, it is relative to the
+	// width of the range, because quantiles are then stored as offsets from the column's minimum.
 	slack := func(edge float64) float64 {
 		return rounding * min(math.Abs(edge), 1024*(c.Max-c.Min))
 	}
@@ -105,9 +109,9 @@ func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past flo
 	return (below + last.Above) * float64(seen.Values)
 }
 
-// byDeviations sets a column's expected range to five standard deviations around the mean. It
-// returns an upper bound on how many values were already outside this range when the statistics
-// were computed. The bound follows from Chebyshev's inequality.
+// byDeviations sets a column's expected range to the mean plus or minus five standard deviations.
+// Some values may already have been outside this range when the statistics were computed. The
+// result is an upper bound on their number, from Chebyshev's inequality.
 func (k *rangeCheck) byDeviations(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const deviations = 5
 	reach := deviations * math.Sqrt(seen.Variance+seen.Blur)

@@ -16,22 +16,23 @@ var ErrNoKey = errors.New("a job with a window requires a key column, so that a 
 	"twice does not get a second privacy budget; set key: true on a column of the table and import " +
 	"the rows again")
 
-// dayFilter selects the rows that arrived on the days that a private job reads (its window). A
-// row's arrival day is the day on which the node first saw its value of the key column.
+// dayFilter selects the rows that arrived within a private job's window of recent days. Rows are
+// identified by the table's key column. A row's arrival day is the day on which the node first saw
+// a row with that key.
 type dayFilter struct {
 	place protect.DayIndex
 	keys  *schemas.Keys
 	// user is the offset of the user column in a row of the job's schema. It is -1 if the job
 	// protects individual rows rather than users.
 	user int
-	// counted is true once the matching rows of every block have been counted, so that blocks
-	// without any can be skipped.
+	// `counted` is true once the number of matching rows in every block is known. Blocks with no
+	// matching rows can then be skipped.
 	counted bool
 }
 
-// rowsIn returns the rows that arrived on the days that a private job reads. Rows that were
-// imported before the table had a key column are skipped silently, because an error would reveal
-// that they exist.
+// rowsIn returns the rows that arrived within a private job's window of recent days. It skips rows
+// that were imported before the table had a key column. It does not report those rows as an error,
+// because the error would reveal that they exist.
 func (r *Reader) rowsIn(place protect.DayIndex, user string) (*rows, error) {
 	d := &dayFilter{place: place, keys: schemas.NewKeys(r.snapshot.Schema()), user: -1}
 	if d.keys == nil {
@@ -62,9 +63,9 @@ func (d *dayFilter) contains(row schemas.Row, m *store.Meta) bool {
 }
 
 // split rewrites the user id in a row, so that the same user counts as a different user on each
-// day. Sampling, gradient clipping and item histories then never span several days. The per-day
-// privacy guarantee needs this. If a user's gradient covered several days, removing one day could
-// change the clipped gradient by twice the clipping norm.
+// day. Sampling, gradient clipping and item histories then never span several days. Each day has
+// its own privacy guarantee, which depends on this separation. If a user's gradient covered several
+// days, removing one day's rows could change the clipped gradient by twice the clipping norm.
 //
 // The new id is a float64 with the old id (an integer below 2^51) in its mantissa and the day in
 // its exponent. Different (id, day) pairs therefore never collide. Models do not read this column.

@@ -10,9 +10,9 @@ import (
 
 const allRows = 1<<31 - 1
 
-// Limit returns the maximum number of rows that a round uses from one split. If there are more, the
-// round uses the newest. A recommender trains on all rows, because its item counts must be
-// complete.
+// Limit returns the maximum number of rows that a round uses from one split. If the split has more
+// rows, the round uses the newest. A recommender's training rows are not limited, because the
+// recommender needs complete counts of each item.
 func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 	switch {
 	case part != store.Train:
@@ -24,8 +24,8 @@ func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 }
 
 // DescribeLimits returns one message for each limit that makes the node skip rows of a table. The
-// message names the setting that imposes the limit. historyRows is the number of rows from which
-// predictions look up customer histories; 0 means all rows.
+// message names the setting that imposes the limit. historyRows limits how many rows are searched
+// for a customer's history during a prediction; 0 means no limit.
 func (b Budget) DescribeLimits(table *store.Store, historyRows int) (cuts []string) {
 	sn := table.Snapshot()
 	defer sn.Close()

@@ -14,7 +14,7 @@ import (
 type stamp struct {
 	time     int64  // Unix seconds: the row's own time if plausible, otherwise its arrival time
 	arrived  int64  // when the row first reached the node
-	position uint64 // the block's position and the row's index in the block
+	position uint64 // Block.Place<<16 | the row's index in its block
 }
 
 // In time order, `earliest` sorts before every row and `latest` sorts after every row.
@@ -41,8 +41,8 @@ func newestFirst(a, b stamp) int { return b.compare(a) }
 type span struct {
 	oldest, newest stamp
 	first, last    int64 // earliest and latest arrival times
-	// estimated is true if some rows have implausible arrival times, which were replaced with those
-	// of earlier rows.
+	// `estimated` is true if some rows have an implausible arrival time. Each such row uses the
+	// arrival time of an earlier row instead.
 	estimated bool
 }
 
@@ -60,8 +60,8 @@ type timeOrder struct {
 	// horizon is the latest plausible arrival time, in Unix seconds. A later arrival time must have
 	// come from an incorrect clock. horizon is 0 while the system clock is not set.
 	horizon int64
-	// This cache maps each block to the last plausible arrival time among the rows stored before
-	// that block.
+	// `before` caches one time for each block: the last plausible arrival time in the preceding
+	// blocks.
 	before map[int]int64
 }
 
@@ -160,15 +160,15 @@ func (r *Reader) arrivalBefore(block int, rows *store.Batch, i int) int64 {
 	return at
 }
 
-// stampOf returns the position in time order of row i of a block. It normally uses the value in the
-// row's time column, and falls back to the time at which the row arrived. There are these special
-// cases:
+// stampOf returns the key by which row i of a block is sorted in time order. It normally uses the
+// value in the row's time column, and falls back to the time at which the row arrived. There are
+// these special cases:
 //
 //   - A time near 1970 is a counter or a placeholder, and is ignored. Other old times are trusted,
-//     so that rows imported from an archive do not count as recent. (Row expiry differs in this
-//     respect.)
-//   - A time that is more than a day after the row's arrival cannot be explained by time zones, and
-//     is ignored.
+//     so that rows imported from an archive do not count as recent. (The retention period treats
+//     old times differently.)
+//   - A time that is more than a day after the row's arrival is ignored, because time zones cannot
+//     explain such a difference.
 //   - A row with an implausible arrival time gets the arrival time of the row stored before it.
 //   - A row that comes from feedback on a prediction is never dated before its arrival. Its time
 //     column may refer to something else, such as the customer's first visit.
@@ -299,9 +299,9 @@ func (s *rows) nth(n int) (stamp, error) {
 		case len(m.stamps) == m.inside:
 			return m.stamps[n-m.newer-1], nil
 		default:
-			// The wanted row's index in the sample is only an estimate, so keep a margin of sampled
-			// rows on each side of it. The margin is four standard deviations of that estimate for
-			// the largest possible sample.
+			// Narrow the time range around the estimated index of the nth newest row in the sample.
+			// To allow for error, keep `margin` sampled rows on each side of that index. This is
+			// four standard deviations of the estimate, even for the largest possible sample.
 			const margin = 360
 			outerFrom, outerTo = from, to
 			i := m.index(n - m.newer)

@@ -24,7 +24,7 @@ type Publisher struct {
 	Asked, Fetched int // number of release requests and blob requests
 	// From, if set, marks the releases as rollbacks to this earlier version.
 	From   uint64
-	Window *choirv1.RowWindow // training and evaluation window of the releases
+	Window *choirv1.RowWindow // range of rows that the releases were trained and evaluated on
 	// History is an optional audit log. If it is set, Prove uses these records instead of a minimal
 	// log.
 	History []audit.Record
@@ -37,8 +37,8 @@ func NewPublisher() *Publisher {
 		Blobs:    map[string][]byte{}}
 }
 
-// Open adds the named coordinators to a federation and makes them serve the publisher's releases.
-// Each name is also the coordinator's address.
+// Open adds the named coordinators to a federation and makes them serve the publisher's releases. A
+// coordinator's name is also used as its address.
 func (s *Publisher) Open(p *Federation, names ...string) *Publisher {
 	for _, name := range names {
 		s.Coordinators[name] = p.Coordinator(name, s.Service())

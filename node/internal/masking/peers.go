@@ -26,9 +26,10 @@ func Fingerprint(key ed25519.PublicKey) string {
 	return fmt.Sprintf("%x", seal.KeyFingerprint(key))
 }
 
-// ReadPeers returns the fingerprints in a peers file, sorted, deduplicated, and without the node's
-// own. Each line holds a fingerprint followed by any text, such as a name; # starts a comment. A
-// file that pins no peer is an error, because an empty list would mean that every node is trusted.
+// ReadPeers returns the fingerprints in a peers file, sorted and deduplicated. It omits this node's
+// own fingerprint. Each line holds a fingerprint followed by any text, such as a name; # starts a
+// comment. ReadPeers returns an error if the file lists no peers, because an empty list would mean
+// that every node is trusted.
 func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) {
 	text, err := readSmall(path)
 	if err != nil {

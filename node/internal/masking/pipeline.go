@@ -25,7 +25,7 @@ const setupTTL = 10 * time.Minute
 // either hands them to the next round's session or erases them.
 type nextSetup struct {
 	key *choirv1.RoundKey // the future attempt that the keys are for
-	// work is a digest that identifies the future attempt (see jobspec.PreparedKeysDigest). The
+	// `work` is a digest that identifies the future attempt (see jobspec.PreparedKeysDigest). The
 	// node signs the digest together with its public keys.
 	work [32]byte
 	end  context.CancelFunc
@@ -47,8 +47,8 @@ type nextSetup struct {
 type groupState struct {
 	node    *secagg.Node
 	sharers secagg.Set
-	// set is the fixed set of nodes whose evaluations are summed with this node's evaluation. The
-	// coordinators choose it. It is 0 if the node is in no fixed set.
+	// `set` is this node's fixed set: the nodes whose evaluations are always summed together. The
+	// coordinators choose these nodes. The value is 0 if this node is in no fixed set.
 	set secagg.Set
 }
 
@@ -95,10 +95,10 @@ func (all *Sessions) startSetup(
 }
 
 // isStable reports whether it is worth exchanging keys for the job's next round in advance. In that
-// exchange, the node announces its update's weight and whether it will send an evaluation. If the
-// announcement is outdated when the round starts, the node misses the round.
+// exchange, the node announces its update's weight and whether it will send an evaluation. If
+// either has changed when the round starts, the node cannot take part in that round.
 //
-// After such a miss, isStable returns false until the announcement is the same in two consecutive
+// After such a change, isStable returns false until both values stay the same for two consecutive
 // rounds. A node whose rows change constantly therefore misses only one round, rather than every
 // second round.
 func (all *Sessions) isStable(w *Work) (steady bool) {
@@ -141,8 +141,9 @@ func (all *Sessions) drop(a *nextSetup) {
 func (all *Sessions) runSetup(
 	ctx context.Context, a *nextSetup, during *choirv1.RoundKey, c secagg.Config,
 ) error {
-	// This timer cancels the key exchange if no task uses it in time. The real timeout starts only
-	// when the coordinators first respond, because the current round may take hours.
+	// This timer cancels the key exchange if no task uses it within setupTTL. The coordinators may
+	// not respond for hours while the current round is running. The timer therefore starts with an
+	// infinite delay, and is reset to setupTTL after each response.
 	expiry := time.AfterFunc(math.MaxInt64, func() { all.drop(a) })
 	defer expiry.Stop()
 	step := choirv1.Step_STEP_KEYS
@@ -162,8 +163,9 @@ func (all *Sessions) runSetup(
 		}
 		return reply, nil
 	})
-	// A secagg.Fault means that a peer violated the protocol, so decline the next round. That round
-	// has already started, because the peers' secret shares arrive only after its start.
+	// A secagg.Fault means that a peer violated the protocol. Decline the round for which the keys
+	// were being exchanged. That round has started by now, because the peers' secret shares arrive
+	// only after it starts.
 	if _, isFault := errors.AsType[*secagg.Fault](err); isFault {
 		all.report(a.key, err)
 		return errReported
@@ -184,11 +186,12 @@ func (all *Sessions) runSetup(
 // round. Call it before working on any task.
 //
 // If the prepared key exchange matches the task, Claim reserves it for the next call to Begin.
-// Claim also clears t.Grouped, because that flag would allow the node only to resend a stored
-// payload. If the exchange does not match the task, Claim erases the exchange's secrets.
+// Claim also clears t.Grouped. While that flag is set, the node can only resend a stored payload,
+// and cannot compute a new one. If the exchange does not match the task, Claim erases the
+// exchange's secrets.
 //
-// Call the returned function after working on the task. It erases the secrets of a reserved
-// exchange that no session has used.
+// Call the returned function after working on the task. If no session has used the reserved
+// exchange, that function erases its secrets.
 func (all *Sessions) Claim(t *choirv1.Task) (release func()) {
 	var a *nextSetup
 	all.locked(func() {

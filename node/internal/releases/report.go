@@ -56,10 +56,12 @@ func (f *Follower) Unserved() (texts []string) {
 	return texts
 }
 
-// ModelReports returns reports for operators on which releases the node serves, sorted by model. If
-// verifiedOnly is true or the node's rows are privacy-protected, each report names the latest
-// release that the node has downloaded and verified. It then does not reveal whether the node
-// serves that release.
+// ModelReports returns one report per model, sorted by model name. Each report tells operators
+// which release the node serves.
+//
+// The served release is concealed if verifiedOnly is true or the node's rows are privacy-protected.
+// Each report then names the latest release that the node has downloaded and verified, whether or
+// not the node serves it.
 func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelReport) {
 	if f.Server == nil {
 		return nil

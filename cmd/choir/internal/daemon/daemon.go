@@ -1,6 +1,6 @@
-// Package daemon contains the code that choir node and choir coordinator share: common
-// configuration keys, logging, reloading on SIGHUP, readiness probes, enrolment tokens, and
-// unsealing of the keys in a daemon's directory.
+// Package daemon contains the code that the commands `choir node` and `choir coordinator` share. It
+// covers common configuration keys, logging, reloading on SIGHUP, readiness probes, enrolment
+// tokens, and decrypting the cryptographic keys in a daemon's directory.
 package daemon
 
 import (
@@ -35,7 +35,8 @@ var DefaultLog = LogKeys{Log: "text", Level: "info"}
 var logLevels = map[string]slog.Level{"debug": slog.LevelDebug, "info": slog.LevelInfo,
 	"warn": slog.LevelWarn, "error": slog.LevelError}
 
-// Start returns a logger that writes to w, and its level variable, which a reload can change.
+// Start returns a logger that writes to w. It also returns the variable that holds the log level,
+// so that reloading the configuration can change the level.
 func (k LogKeys) Start(w io.Writer) (*slog.Logger, *slog.LevelVar, error) {
 	if err := k.Check(); err != nil {
 		return nil, nil, err

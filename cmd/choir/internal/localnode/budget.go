@@ -47,9 +47,9 @@ func Retire(
 	return b.Retire(ctx, successor)
 }
 
-// ClaimFlags holds the flags for restoring rows from another node's backup. The flags specify where
-// to find out how much privacy budget was already spent on those rows: in the old node's ledger or
-// in the audit log.
+// ClaimFlags holds the flags for restoring rows from another node's backup. The restoring node must
+// know how much privacy budget the old node spent on those rows. The flags select the source of
+// this information: the old node's ledger or the audit log.
 type ClaimFlags struct {
 	FinalLedger string `help:"The old node's final ledger, from choir node retire." placeholder:"FILE" type:"path" xor:"claim"`
 	TrustLog    bool   `help:"Take the old node's spent privacy budget from the audit log. Use this if the old machine is lost; revoke the old node first. Tasks sent by a malicious coordinator are not counted." xor:"claim"`
@@ -59,9 +59,9 @@ type ClaimFlags struct {
 // Given reports whether any of the flags is set.
 func (c ClaimFlags) Given() bool { return c != ClaimFlags{} }
 
-// Claim validates the flags and converts them to a node.Claim. With that request, this node takes
-// over the privacy budget of rows restored from another node's backup. If --final-ledger is set,
-// Claim reads the old node's privacy ledger from that file.
+// Claim validates the flags and converts them to a node.Claim, which is a request to take over the
+// privacy budget of rows restored from another node's backup. If --final-ledger is set, Claim reads
+// the old node's privacy ledger from that file.
 func (c ClaimFlags) Claim() (claim node.Claim, err error) {
 	if c.From != "" && !c.TrustLog {
 		return claim, usererr.Usage("--from requires --trust-log",

@@ -31,14 +31,16 @@ type File struct {
 	// Default: the host name
 	Name string `yaml:"name"`
 	// directory for keys, data and unfinished work; only one process may use it. Default:
-	// choir/node in XDG_DATA_HOME or ~/.local/share
+	// $XDG_DATA_HOME/choir/node, or else ~/.local/share/choir/node
 	Dir string `yaml:"dir"`
-	// host:port of the prediction server; "" disables it. A non-loopback address requires
-	// certificate and key, and clients must send the token from http.token in dir
+	// host:port of the prediction server; "" disables it. A non-loopback address requires the
+	// "certificate" and "key" settings, and clients must then send the token from the file
+	// http.token in the node's directory
 	HTTP string `yaml:"http"`
 	GRPC string `yaml:"grpc"` // host:port of the gRPC prediction server
-	// require the token from http.token in dir on loopback, too. Otherwise any program on this
-	// machine can request predictions, which can reveal a customer's purchases
+	// require the token even on a loopback address. The token is in the file http.token in the
+	// node's directory. If false, any program on this machine can request predictions, which can
+	// reveal a customer's purchases
 	RequireToken bool `yaml:"require_token"`
 	// origins of web pages that may request predictions (CORS), such as https://shop.example
 	Origins     []string `yaml:"origins"`
@@ -52,20 +54,20 @@ type File struct {
 	Models []string `yaml:"models"`
 	// serve a new release even if it performs clearly worse on this node's validation rows
 	ServeWorse bool `yaml:"serve_worse"`
-	// adapt each release to this node's rows and serve the resulting personal model; false
-	// overrides any job. Default: follow each job's setting, but never for a private job; see
-	// docs/explanation/personal-models.md
+	// adapt each release to this node's rows and serve the resulting personal model. If set, this
+	// overrides every job's setting. Default: use each job's setting, but never adapt a private
+	// job's releases; see docs/explanation/personal-models.md
 	Personalise *bool `yaml:"personalise"`
-	// report live metrics, drifted columns, import times and canary counts to the coordinators, as
-	// far as the rows' privacy protection allows; default: true. See
+	// report live metrics, drifted columns, import times and counts for canary releases to the
+	// coordinators; default: true. Less is reported if the node's rows are protected. See
 	// docs/explanation/live-quality.md
 	Report *bool `yaml:"report"`
-	// set to exact to let the node answer choir query with exact statistics for groups of ten or
-	// more customers. Differences between results can reveal rows, and quantiles reveal single
-	// values to the coordinators; see docs/how-to/query.md. Default: none
+	// set to "exact" to let the node answer "choir query" with exact statistics, for groups of ten
+	// or more customers. Comparing results can reveal rows, and quantiles reveal single values to
+	// the coordinators; see docs/how-to/query.md. Default: none
 	Queries string `yaml:"queries"`
-	// YAML file with your own reply text for each class; the key "" is for predictions without a
-	// class
+	// YAML file that maps each class to your own reply text. The entry "" is used when the model
+	// predicts no class
 	Replies string `yaml:"replies"`
 	Hours   string `yaml:"hours"` // training hours, such as 22-6 or 22-6 Asia/Tokyo; default: any time
 	// memory limit, such as 64MiB, at least 48MiB; default: half of the machine's or container's
@@ -155,9 +157,9 @@ func ReadConfig(path string) (File, error) {
 			f.Config().Validate()))
 }
 
-// resolveNames converts the node and model names in the configuration, which users may write in any
-// script, to choir's ASCII identifiers. It does not convert the table names in keep_tables, because
-// a schema may give its table a name that is not such an identifier.
+// resolveNames converts the node and model names in the configuration to choir's ASCII identifiers.
+// Users may write these names in any writing system. The table names in the `keep_tables` setting
+// are not converted, because a table's name need not be an ASCII identifier.
 func (f *File) resolveNames() error {
 	f.Name = names.Resolve(f.Name)
 	for i, name := range f.Models {
@@ -177,9 +179,9 @@ func (f *File) resolveNames() error {
 	return nil
 }
 
-// checkTrainer validates the trainer settings. Under the packaged systemd unit, the node must not
-// start a trainer command itself. That unit guarantees that trainers cannot read the node's keys,
-// but a child process could read them.
+// checkTrainer validates the trainer settings. It rejects a trainer command if the node runs under
+// choir's systemd unit. That unit guarantees that trainers cannot read the node's keys. A trainer
+// that the node started as a child process would break this guarantee.
 func (f File) checkTrainer() error {
 	command := len(f.Trainer.Command) > 0
 	for _, own := range f.Trainer.Models {

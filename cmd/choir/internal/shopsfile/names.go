@@ -16,9 +16,13 @@ func ModelName(label string) string {
 	return cmp.Or(names.ID(label), "model")
 }
 
-// nameShops returns a uniquely named shop for each file. A shop is named after its file. If names
-// collide, the directory or else the extension is added. A shop whose name is still not unique gets
-// a numbered name.
+// nameShops returns one shop for each file, and gives each shop a unique name. It uses the first of
+// these names that is unique:
+//
+//   - the file's name without extensions
+//   - that name, prefixed with the name of the file's directory
+//   - the file's name with extensions
+//   - a numbered name
 func nameShops(files []string) []Shop {
 	namers := []func(path string) string{
 		stem,

@@ -48,9 +48,9 @@ func (p Locator) badRow(name string, line int, faults []validate.Fault) *validat
 	return bad
 }
 
-// sameColumn returns a function that converts a column name to a canonical form. Different Parquet
-// files may spell a name in different case, as Spark allows, or use an alias. The schema may be
-// nil.
+// sameColumn returns a function that converts a column name to a canonical form. This is needed
+// because Parquet files may name the same column differently. A file may use an alias, or different
+// capitalisation, which Spark allows. The schema may be nil.
 func sameColumn(s *schemas.Schema) func(name string) string {
 	aliases := map[string]string{}
 	for k := 0; s != nil && k < len(s.Columns); k++ {
@@ -91,9 +91,11 @@ func (f *tableReader) missingAt(line int) ([]int, error) {
 	return f.part.lacks, nil
 }
 
-// partColumns compares the columns of one Parquet file with those of its whole directory. `fields`
-// holds the indices of the file's columns. `absent` lists the schema columns that this file lacks
-// although other files have them. `unknown` lists the file's columns that are not in the schema.
+// partColumns compares the columns of one Parquet file with those of all files in its directory.
+// The argument holds the indices of the file's columns. There are two results:
+//
+//   - absent: the schema columns that this file lacks although other files have them
+//   - unknown: the file's columns that are not in the schema
 func (f *tableReader) partColumns(fields []int) (absent []int, unknown []string) {
 	s, has := f.schema, make([]bool, len(f.columns))
 	for _, field := range fields {

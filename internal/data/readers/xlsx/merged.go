@@ -14,10 +14,12 @@ import (
 	"choir.example/internal/data/readers/grid"
 )
 
-// merged copies the value of vertically merged cells to each row they span. For example, a customer
-// cell merged across three rows belongs to all three. It never copies horizontally, because a title
-// merged across the table would then look like a header, and a number merged across two columns
-// would be counted twice.
+// merged handles the merged cells of a sheet. It copies the value of a vertically merged cell to
+// each row that the cell spans. For example, a customer's name that is merged across three rows
+// belongs to all three.
+//
+// Values are never copied horizontally. Otherwise a title merged across the table would look like a
+// header, and a number merged across two columns would be counted twice.
 type merged struct {
 	ahead []span   // ranges not yet reached, sorted by first row
 	open  []filler // ranges that have started and may cover the next row
@@ -83,8 +85,9 @@ func (m *merged) add(tags []byte) {
 	}
 }
 
-// fill copies the values of merged ranges into a row. It is called only for rows with values of
-// their own, because an otherwise empty row is just a visual continuation of the row above.
+// fill copies the values of merged ranges into a row. It is called only for rows that have values
+// of their own. A row that contains nothing but merged cells from the row above is just a visual
+// continuation of that row.
 func (m *merged) fill(line int, cells []grid.Cell) ([]grid.Cell, error) {
 	m.open = slices.DeleteFunc(m.open, func(f filler) bool { return int(f.bottom) < line })
 	held := 0

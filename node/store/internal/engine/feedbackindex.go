@@ -46,8 +46,8 @@ func hintSumOf(e entry) uint64 {
 	return 0
 }
 
-// placeOf decodes the Block.Place in a value of the feedback index. It returns 0 if the value is
-// missing or malformed.
+// placeOf decodes a value of the feedback index, which is a block's sequence number (Block.Place).
+// It returns 0 if the value is missing or malformed.
 func placeOf(hint []byte) uint64 {
 	if len(hint) != 8 {
 		return 0

@@ -5,14 +5,14 @@ import "cmp"
 // Clock protects rows from being destroyed because of a wrong clock. It tracks the node's current
 // time and a confirmed time, which is the latest time that is trusted to have really passed. Rows
 // are hidden once they have expired by the node's time, but destroyed only once they have expired
-// by the confirmed time. The zero value has not seen any reading yet.
+// by the confirmed time. The zero value has not seen any clock reading yet.
 //
-// The confirmed time advances while the node runs. It also follows small jumps of the machine's
-// clock immediately, such as after an overnight shutdown. It follows a larger jump once the node
-// has run for the length of that jump.
+// The confirmed time advances while the node runs. It follows a small jump of the machine's clock
+// immediately, such as after an overnight shutdown. It follows a larger jump only after a wait: the
+// node must run for as long as the jump.
 //
-// The node's time may come from the coordinators and be ahead of the machine's clock. A jump to a
-// time that the machine's clock does not support is not confirmed by waiting.
+// The node's time may come from the coordinators. If that time jumps ahead of the machine's clock,
+// the confirmed time does not follow the jump, however long the node waits.
 type Clock struct {
 	// Since is the time at which the Clock first trusted the node's time. It is 0 if that has not
 	// happened yet.
@@ -35,13 +35,13 @@ type Reading struct {
 	Ran     int64 // seconds for which the node has run since the previous reading
 }
 
-// Shared reports whether the machine's own clock confirms the node's time, which may come from the
-// coordinators. This is true if the machine's clock is ahead of the node's time, or at most two
-// minutes behind it.
+// Shared reports whether the machine's own clock confirms the node's time. The two can differ
+// because the node may take its time from the coordinators. The result is true unless the machine's
+// clock is more than two minutes behind the node's time.
 func (r Reading) Shared() bool { return r.Machine >= r.Node-agree }
 
-// agree is a tolerance in seconds. The machine's clock confirms the node's time if it is at most
-// this far behind.
+// agree is a tolerance: the number of seconds by which the machine's clock may lag behind the
+// node's time and still confirm that time.
 const agree = 120
 
 // Tolerance returns the largest clock jump, in seconds, that is trusted immediately. It is a tenth
@@ -60,7 +60,7 @@ func (c Clock) After(r Reading, tolerance int64) Clock {
 		return c
 	}
 	switch {
-	// The clock has gone back, perhaps only because it has not been set yet. Accept the earlier
+	// The clock has jumped backwards. It may simply not have been set yet, so accept the earlier
 	// time only after the node has run for a day.
 	case own && r.Node < c.Confirmed-tolerance:
 		if c.Waited += r.Ran; c.Waited >= day {
@@ -102,16 +102,16 @@ type Hold struct {
 }
 
 // Release determines which expired rows of a table may be destroyed. Rows older than `cutoff` have
-// expired according to the confirmed time (see Clock). Pass true for `suspicious` if their expiry
-// looks like a mistake. This starts a delay, during which no rows may be destroyed. Release returns
-// the updated Hold and the time `upTo`. Rows older than `upTo` may be destroyed.
+// expired according to the confirmed time (see Clock). Set `suspicious` if their expiry looks like
+// a mistake. That starts a delay, during which no rows may be destroyed. Release returns the
+// updated Hold and the time `upTo`. Rows older than `upTo` may be destroyed.
 //
-// When the delay ends, `upTo` is at most the cutoff from the start of the delay, plus the time for
-// which the node has run since then. Shortening the retention period near the end of the delay
-// therefore does not destroy more rows.
+// When the delay ends, `upTo` is at most h.Cutoff + h.Waited: the cutoff when the delay started,
+// plus the node's running time since then. This limit ensures that no extra rows are destroyed if
+// the retention period is shortened near the end of the delay.
 func (h Hold) Release(cutoff int64, suspicious bool) (next Hold, upTo int64) {
-	// If the cutoff has moved back, the retention period or the clock was corrected, so cancel the
-	// delay.
+	// A cutoff that is earlier than at the start of the delay means that the retention period or
+	// the clock was corrected. Cancel the delay in that case.
 	if cutoff < h.Cutoff {
 		h = Hold{}
 	}

@@ -35,7 +35,8 @@ type Imported struct {
 	// stored before the table had a key, and were matched to the file's rows by their values.
 	Recognised int `json:"recognised"`
 	// Named is the number of stored rows whose missing owner (customer) was filled in from this
-	// file. The rows are matched by their values. It applies only to tables without a key column.
+	// file. This happens only in tables without a key column. Stored rows are matched to the file's
+	// rows by their values.
 	Named   int `json:"named,omitempty"`
 	Expired int `json:"expired"` // rows skipped as older than the retention period
 	Blocked int `json:"blocked"` // rows skipped because their row owner was erased
@@ -127,9 +128,9 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 			return skipped, err
 		}, func() string { return in.digest() })
 	if err != nil && src.CSV.Review.Sheet != "" && !im.table.Schema().Keyed() {
-		// The sheet could not be imported, so check whether it was imported before. The file's
-		// digest is valid despite the error, because a workbook is read in full before any row is
-		// parsed.
+		// Importing the workbook's sheet failed, so check whether the same sheet was imported
+		// before. The check can use the file's digest despite the failure, because a workbook is
+		// read in full before any row is parsed.
 		old = repeatedImport(im.table.State(), in.digest(), &src)
 	}
 	noOwners := old != nil && errors.Is(err, validate.ErrMissingColumn)
@@ -202,8 +203,8 @@ func (im *Importer) notImported(src Source, err error) error {
 	return usererr.WithKind(err, ErrNotImported)
 }
 
-// importRows imports the rows that the read callback produces. It writes them in several database
-// transactions, and they become visible only when the last transaction commits.
+// importRows imports the rows that the `read` callback produces. It writes the rows in several
+// database transactions. The rows become visible only when the last transaction commits.
 func (im *Importer) importRows(
 	ctx context.Context, src Source, read func(*growth.Growth, rowAdder) (validate.Skipped, error),
 	digest func() string,
@@ -215,8 +216,8 @@ func (im *Importer) importRows(
 	defer f.close()
 	skipped, err := read(f.growth, f.add)
 	var done Imported
-	// f.file.rows is the number of rows that are neither expired nor blocked by an erasure. Save it
-	// now, because dropping duplicates may reduce it later.
+	// Save the number of rows that are neither expired nor blocked by an erasure. f.file.rows holds
+	// this number now, but may decrease later when duplicates are dropped.
 	admitted := f.file.rows
 	err = errors.Join(err, ctx.Err())
 	if err == nil && admitted+f.gate.Expired+f.gate.Blocked == 0 {
@@ -242,9 +243,9 @@ func (im *Importer) importRows(
 	return done, nil
 }
 
-// noRows returns the error for a file that has no usable rows. A schema with Grow set is more
-// lenient. It accepts an empty file, and a file with rows that were skipped for lacking a label or
-// an owner. noRows then returns nil.
+// noRows returns the error for a file that has no usable rows. If the schema's Grow field is set,
+// it returns nil in two cases: the file is empty, or some of its rows were skipped because they
+// lack a label or an owner.
 func noRows(schema *schemas.Schema, name string, skipped validate.Skipped) error {
 	switch {
 	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):

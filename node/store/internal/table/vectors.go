@@ -43,8 +43,9 @@ func placePrefix(encoding string, place uint64) string {
 	return encoding + strconv.FormatUint(place, 10) + "/"
 }
 
-// vectorsOf returns the name under which a block's embedding vectors are stored, or "" if it has
-// none. `whole` is true if the vectors are up to date. `cut` is the number of truncated texts.
+// vectorsOf returns the name under which a block's embedding vectors are stored, or "" if the block
+// has no vectors. It also reports whether the vectors are up to date (`whole`), and how many of the
+// block's texts were truncated (`cut`).
 func vectorsOf(
 	st *engine.State, encoding string, b *engine.Block,
 ) (name string, whole bool, cut int) {
@@ -94,7 +95,8 @@ func (t *Table) ChangeEncodings(
 	return tx.Commit()
 }
 
-// keepVectors removes the vectors of all encodings except the given ones.
+// keepVectors keeps the cached embedding vectors of the given text encodings, and removes all
+// others.
 func (tx *Tx) keepVectors(of []vectorcache.Encoding) {
 	var prefixes []string
 	for _, e := range of {
@@ -135,8 +137,8 @@ func (t *Table) Vectors(
 	return vectorcache.Decode(b, e.Dim), whole && err == nil
 }
 
-// SaveVectors adds vectors to the cache of the block with the given position (place). It discards
-// vectors whose texts are no longer in the block.
+// SaveVectors adds embedding vectors to a block's cache. `place` is the block's sequence number
+// (Block.Place). Vectors whose texts are no longer in the block are discarded.
 func (t *Table) SaveVectors(
 	ctx context.Context, place uint64, e vectorcache.Encoding, more vectorcache.Block,
 ) error {
@@ -228,8 +230,8 @@ func (tx *Tx) pruneVectors() {
 			case whole:
 				sound[name] = true
 			case name != "" && tx.HasRoom():
-				// If this fails, all of the block's cached vectors are removed, so the error can be
-				// ignored.
+				// The error can be ignored, because a failed putVectors removes all of the block's
+				// cached vectors.
 				_ = tx.putVectors(e, b, nil, rows)
 			}
 		}

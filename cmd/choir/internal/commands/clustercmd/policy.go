@@ -86,10 +86,10 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.PrintResult(t, t.Out, all, "%s", text)
 }
 
-// applyMaskFlags sets the secure aggregation requirement in the officer's decision d. It starts
-// from the current requirement (old) and applies the command's flags. If secure aggregation is
-// optional both before and after, d is left unchanged, because older coordinators cannot read a
-// decision with secure aggregation fields.
+// applyMaskFlags sets the secure aggregation requirement in the officer's decision d. The new
+// requirement is the current one (`old`) with the command's flags applied. If secure aggregation
+// was optional and stays optional, d is left unchanged. Older coordinators can then still read the
+// decision.
 func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error {
 	hadMasks := old != audit.Masks{}
 	switch {
@@ -113,8 +113,8 @@ func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error
 	return nil
 }
 
-// decision returns an unsigned officer's decision that sets the privacy policy. The new policy is
-// the current one (old) with the command's flags applied.
+// decision builds an officer's decision that sets the privacy policy, but does not sign it. The new
+// policy is the current one (`old`) with the command's flags applied.
 func (c *policyCommand) decision(old *choirv1.Policy) (*audit.Decision, error) {
 	if c.Officer != "" && c.Officer != "required" && c.Officer != "optional" {
 		return nil, usererr.Usage(fmt.Sprintf("--officer is %q; expected required or optional",

@@ -72,8 +72,8 @@ func (s *predictionClient) inputs(
 	// The model also lists an input that combines all features in one tensor. Drop it, and keep
 	// only the inputs for single columns.
 	columns := slices.DeleteFunc(meta.Inputs, func(in tensorView) bool { return len(in.Shape) > 1 })
-	// `further` lists the table's key and owner columns. They are accepted as extra inputs, for use
-	// when the prediction's outcome is reported later.
+	// Accept the table's key and owner columns as extra inputs. Their values are used later, when
+	// the prediction's outcome is reported.
 	var further []string
 	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Identity, "[]")), &further); err != nil {
 		return a, fmt.Errorf("decode the key columns of the model's table: %w", err)

@@ -17,8 +17,8 @@ const (
 )
 
 // listen opens a TCP listener on address. If the port is in use and the host is 127.0.0.1, it
-// listens on a free port instead and returns moved = true. Other hosts get no such fallback,
-// because choir up assigns ports only on 127.0.0.1.
+// listens on a free port instead and sets `moved` to true. For other hosts a port in use is an
+// error, because `choir up` assigns ports only on 127.0.0.1.
 func listen(address string) (l net.Listener, moved bool, err error) {
 	l, err = net.Listen("tcp", address)
 	if host, _, _ := net.SplitHostPort(address); !sockets.IsInUse(err) || host != loopback {
