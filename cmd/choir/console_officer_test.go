@@ -60,7 +60,7 @@ func testOfficersPages(t *testing.T, s *consoleSite) {
 	shown := []string{"Purpose " + hostile + "[U+202E]wide", "erase a customer: " + hostile,
 		"recall release 1 of purchase: " + hostile, "stranger (no response yet)",
 		"If a customer returns"}
-	b.read("officer", "Officer", append(shown, "second has not been approved by an officer",
+	b.read("officer", "Officer", append(shown, "second has no officer's approval",
 		"node-01")...)
 	b.see("officer")
 	b.do(chromedp.Navigate(years.URL + "/officer"))

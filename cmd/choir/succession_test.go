@@ -164,7 +164,7 @@ func TestFinalLedgerPassesWhatIsLeftToOneSuccessor(t *testing.T) {
 		m.on(n3, false, `transferred its ledger to "n2"`, "node succeed --final-ledger ./final")
 		m.wantSpent(n2, 0, 1)
 
-		m.on(n2, true, "epsilon 2.00", "node succeed --final-ledger ./final")
+		m.on(n2, true, "epsilon 1.998", "node succeed --final-ledger ./final")
 		m.wantSpent(n2, 2, 0)
 		m.wantText(m.choir("audit report -o json"),
 			"node n2 took over from n1 using that node's signed final ledger")

@@ -183,7 +183,7 @@ func (s *State) AwaitsApproval(j *Job) bool { return s.whyUnapproved(j, s.Day) !
 
 // WhyUnapproved explains why a job needs an officer's approval at the given time. Without that
 // approval, the job may not run a round or publish a release. The result is a phrase that follows
-// the job's name, such as "has not been approved by an officer". It is "" if the job is approved or
+// the job's name, such as "has no officer's approval". It is "" if the job is approved or
 // needs no approval.
 func (s *State) WhyUnapproved(j *Job, now time.Time) string {
 	return s.whyUnapproved(j, now.UnixMilli()/dayMS)
@@ -191,7 +191,7 @@ func (s *State) WhyUnapproved(j *Job, now time.Time) string {
 
 // NotApproved is the default reason that WhyUnapproved returns. Other reasons are used if an
 // earlier approval has expired or its limits were exceeded.
-const NotApproved = "has not been approved by an officer"
+const NotApproved = "has no officer's approval"
 
 func (s *State) whyUnapproved(j *Job, day int64) string {
 	switch {

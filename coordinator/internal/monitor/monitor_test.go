@@ -387,7 +387,7 @@ func TestAlerts(t *testing.T) {
 		"warning blocked: 3 nodes *: release 4 of buy is not installed: it does worse": func(w *world) {
 			w.refuse(3, 9*day, 2*day)
 		},
-		"warning approval: job daily has not been approved by an officer → *approve " +
+		"warning approval: job daily has no officer's approval → *approve " +
 			"daily": func(w *world) {
 			w.State.Policy.Required, w.job.Ending.Owed = true, w.ago(9*day)
 		},

@@ -89,7 +89,7 @@ func (f *tokenizerJSON) readUnigramNormalizers(c *Config, t *Tables) error {
 	replace, replaces := rest.popIf("Replace")
 	switch {
 	case len(rest) > 0:
-		return fmt.Errorf("Unigram uses the normalisers %.80q; expected a subset of Lowercase, "+
+		return fmt.Errorf("the Unigram model uses the normalisers %.80q; expected a subset of Lowercase, "+
 			"Precompiled, Strip and Replace, in this order", f.Normalizer.types())
 	case strip.Left:
 		return errors.New("the Strip normaliser sets strip_left, which is not supported")
@@ -97,7 +97,7 @@ func (f *tokenizerJSON) readUnigramNormalizers(c *Config, t *Tables) error {
 		replace.Content != " " && replace.Content != metaspace):
 		return errors.New("the Replace normaliser is supported only for collapsing repeated spaces")
 	case !f.Splitter.isMetaspace() && !f.Splitter.splitsAtWhitespace():
-		return errors.New("Unigram requires a Metaspace pre-tokeniser that splits words and always " +
+		return errors.New("the Unigram model requires a Metaspace pre-tokeniser that splits words and always " +
 			"prepends " + metaspace + ", optionally preceded by WhitespaceSplit")
 	}
 	t.Charsmap = precompiled.Charsmap

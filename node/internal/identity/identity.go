@@ -80,7 +80,7 @@ func Load(dir string, box *seal.Box) (*Identity, error) {
 	switch {
 	case errors.Is(err, sealedfile.ErrLost):
 		return nil, fmt.Errorf("identity in %s: %w: the file is damaged or does not match the "+
-			"directory's encryption keys; restore a copy of %s. If you have no copy, start again with an "+
+			"directory's encryption keys; restore a copy of %s; if you have no copy, start again with an "+
 			"empty directory, a different name and a new token, and then restore a data backup",
 			dir, seal.ErrSealed,
 			filepath.Join(dir, File))
