@@ -303,13 +303,12 @@ func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 // take place. A run is skipped if too few nodes evaluated the last run (see [RunHeld]) and too few
 // are online now.
 //
-// There are two exceptions. They let offline nodes eventually time out, since absences are recorded
-// only at the end of a run:
+// The job stops waiting for an offline node only after the node has missed runs. The run therefore
+// takes place anyway in two cases:
 //
-//   - An offline node has not been recorded as absent yet. The run then takes place at the job's
-//     normal interval (every_ms).
-//   - An offline node is in no fixed set, and so can time out. The run then takes place once
-//     maxAbsenceStep has passed since the last run.
+//   - If an offline node has not missed a run yet, the run starts at the job's normal interval
+//     (every_ms).
+//   - If an offline node is in no fixed set, the run starts maxAbsenceStep after the last run.
 func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
 	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
 		return ""

@@ -20,9 +20,9 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// Encoding encodes the updates of a round without secure aggregation. The round's shape selects the
-// format: whole bytes or bit-packed, dense or sparse, or entropy-coded. It is safe for concurrent
-// use.
+// Encoding encodes updates for rounds that do not use secure aggregation. The round's settings (a
+// fedavg.Shape) select the format. Values are stored as whole bytes, bit-packed or entropy-coded,
+// and vectors are dense or sparse. An Encoding is safe for concurrent use.
 type Encoding struct {
 	shape fedavg.Shape
 	bits  int // bits per packed coordinate; 0 means whole bytes

@@ -56,7 +56,7 @@ func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error)
 // round.
 func (h *PendingUpdate) Weight() uint64 { return h.round.announcedWeight(h.update) }
 
-// Evaluated reports whether the update has evaluations, each of which covers at least one example.
+// Evaluated reports whether the update has at least one evaluation, and no evaluation is empty.
 func (h *PendingUpdate) Evaluated() bool {
 	empty := func(e model.Evaluation) bool { return e.Examples == 0 }
 	return len(h.update.Evaluations) > 0 && !slices.ContainsFunc(h.update.Evaluations, empty)

@@ -59,9 +59,9 @@ type SuccessionState struct {
 	// federation's audit log does not show the privacy budget spent on those rows. If the ledger is
 	// lost, these entries are therefore reinstated.
 	Foreign []Hold `json:"foreign,omitempty"`
-	// Entered lists the private jobs that, according to the audit log, used the rows before they
-	// were restored to this node. The noised row counts of those jobs were stored only on the old
-	// machine.
+	// Entered lists the private jobs that used this node's rows on another machine, before the rows
+	// were restored here. The list comes from the audit log. This node lacks the noised row counts of
+	// those jobs, because only the other machine stored them.
 	Entered []string `json:"entered,omitempty"`
 	// Logged holds the privacy spending that the audit log records for the node's rows, by job
 	// name.

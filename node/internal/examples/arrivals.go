@@ -47,7 +47,7 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 // exclusive. If there are more than maxRows such rows, it passes only the newest. A row that
 // replaces an existing row does not count as new.
 //
-// For each row, the callback's `has` argument lists the items that the row's owner already had.
+// For a recommender's table, the callback also receives each customer's earlier items (`has`).
 func (r *Reader) Arrivals(
 	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,
 ) error {

@@ -21,9 +21,9 @@ type Config struct {
 	// Separator is ',', ';', '|' or '\t'. If it is 0, the parser tries each one on the header, and
 	// picks the one that yields the most column names from the schema.
 	Separator rune
-	// DecimalComma means that numbers use a decimal comma, as in "1,5". It is like setting the
-	// Numbers field to "1249,5", but more lenient: a file that seems to use another format causes
-	// only a warning.
+	// DecimalComma means that numbers use a decimal comma, as in "1,5". The Numbers field can specify
+	// the same format, but is stricter. With DecimalComma, a file that seems to use another format
+	// causes only a warning.
 	DecimalComma bool
 	// SkipBad is the maximum number of invalid rows to skip. If there are more, the whole file is
 	// rejected.

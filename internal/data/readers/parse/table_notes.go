@@ -27,10 +27,9 @@ type sideNotes struct {
 // expectNotes finds the right edge of the table. Cells beyond that edge are treated as remarks and
 // ignored.
 //
-// The table ends at its last named column, unless the next columns are filled in most rows. Such
-// columns count as part of the table, because they suggest that a name is missing from the header.
-// Ignoring them would be unsafe: if the missing name belongs to an earlier column, the later names
-// are misaligned.
+// The table normally ends at its last named column. Unnamed columns after it are included if most
+// rows fill them, because the header may be missing a name. If a name is missing from the middle,
+// every later name is above the wrong column. Ignoring the extra columns would hide that error.
 func (t *Table) expectNotes(rows [][]string) {
 	from := len(t.Header)
 	for from > 0 && t.Header[from-1] == "" {

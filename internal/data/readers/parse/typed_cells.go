@@ -60,8 +60,9 @@ func (r *typedRows) noteFlags(row *typedRow) {
 	}
 }
 
-// discardRow is called when the most recently read row is skipped. It removes that row's formulas
-// and rounded numbers from the recorded evidence, so that no warning points to the skipped row.
+// discardRow is called when the most recently read row is skipped. The table records cells with
+// formulas or rounded numbers in order to warn about them. discardRow removes the skipped row's
+// cells from that record.
 func (t *Table) discardRow() {
 	if t.typed == nil {
 		return

@@ -126,8 +126,8 @@ func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*d
 	folder := upfolder.Nearest()
 	if folder == "" {
 		return nil, usererr.WithHint(errors.New("the working directory is not a choir up directory"),
-			"change to the directory of choir up; if you do not use choir up, add nodes with choir "+
-				"token create")
+			"change to the directory that you passed to choir up; for other federations, add nodes "+
+				"with choir token create")
 	}
 	d, err := openDeployment(string(folder), t, "")
 	if err != nil {
