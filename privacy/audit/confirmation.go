@@ -19,8 +19,8 @@ const (
 	// OutcomePartial means that the node may have missed some of the customer's rows.
 	// Confirmation.Gaps lists the reasons.
 	OutcomePartial = "partial"
-	// OutcomeLost means that the node could not obtain the id of the customer to erase, for example
-	// because a restore of the coordinators lost it.
+	// OutcomeLost means that the node could not obtain the id of the customer to erase. For
+	// example, the node was restored from an older copy after the coordinators had deleted the id.
 	OutcomeLost = "lost"
 )
 

@@ -79,8 +79,8 @@ func (n Outstanding) String() string {
 		"":                     "no response yet",
 		audit.OutcomeCancelled: "refused by the node owner",
 		audit.OutcomePartial:   "partial: " + gapsText(n.Gaps),
-		audit.OutcomeLost: "the customer id was lost when the coordinators were restored; run " +
-			"choir privacy erase --again",
+		audit.OutcomeLost: "the node cannot carry out the order, for example after it was restored " +
+			"from a backup; run choir privacy erase --again",
 		audit.OutcomeInherited: "holds rows restored from another node that the order covers; run " +
 			"choir privacy erase --again",
 	}[n.Outcome]
