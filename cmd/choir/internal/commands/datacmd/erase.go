@@ -20,7 +20,7 @@ type eraseCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	Owner     string `xor:"who" required:"" help:"The customer's id, as it appears in the column marked owner: true." placeholder:"ID"`
-	Ownerless bool   `xor:"who" required:"" help:"Erase all rows that have no customer id. These rows cannot be erased with --owner."`
+	Ownerless bool   `xor:"who" required:"" help:"Erase all rows whose owner column is empty; --owner cannot find these rows. Tables without an owner column are skipped."`
 	Yes       bool   `help:"Perform the erasure. Without this flag, the command only shows what would be erased."`
 }
 

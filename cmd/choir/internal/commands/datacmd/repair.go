@@ -62,7 +62,7 @@ func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	// The `Blocked` field describes damage outside the tables. It is the same in every table's
 	// result, so checking the first result is enough.
 	if len(all) > 0 && all[0].Blocked != "" {
-		err = errors.Join(err, fmt.Errorf("this damage cannot be repaired: %s", all[0].Blocked))
+		err = errors.Join(err, fmt.Errorf("a repair cannot fix this damage: %s", all[0].Blocked))
 	}
 	return err
 }
