@@ -197,9 +197,8 @@ func (r *builder) readJob(record audit.Record) {
 	case *audit.RoundAbandoned:
 		r.job(x.Job).lastRound.State = "abandoned"
 	case *audit.WrittenOff:
-		r.add(&r.job(x.Job).Events, "after a restore, the privacy budgets of %d nodes were charged for "+
-			"all rounds up to round %d",
-			len(x.Nodes), x.To)
+		r.add(&r.job(x.Job).Events, "after a restore, the privacy budgets of %d nodes were charged "+
+			"up to round %d", len(x.Nodes), x.To)
 	case *audit.Released:
 		// If a person caused this release, it is a rollback. Report the person's action instead of
 		// a new release.
@@ -219,7 +218,7 @@ func (r *builder) readJob(record audit.Record) {
 		case "delete":
 			r.addIfInPeriod(&r.Deleted, "job %s and the models of its rounds", x.Job)
 		case audit.ActionRegroup:
-			r.add(&r.job(x.Job).Events, "secure aggregation groups were reassigned: sums from before and "+
+			r.add(&r.job(x.Job).Events, "the fixed sets of nodes were regrouped: sums from before and "+
 				"after the change can be subtracted from each other")
 		case "continue":
 			r.add(&r.job(x.Job).Events, "continued; extra rounds: %d", x.Rounds)

@@ -129,7 +129,7 @@ func (jobs Jobs) Read(record audit.Record) {
 		if r.Action == "continue" {
 			of(r.Job).Added += r.Rounds
 		}
-		// Forming new secure aggregation groups cancels the officer's approval.
+		// Forming new fixed sets cancels the officer's approval.
 		if r.Action == audit.ActionRegroup {
 			of(r.Job).Decide(&audit.Decision{})
 		}

@@ -45,8 +45,8 @@ func Release(u *choirv1.Uptake) string {
 
 // VerifiedNote explains the "(verified)" suffix that [Release] adds to some versions.
 const VerifiedNote = "(verified): the node reports only the release that it has verified, and " +
-	"may be serving an older one. This is because the node's own policy or an officer's policy " +
-	"protects its rows"
+	"may be serving an older one. This is because its rows are protected by its own policy, " +
+	"by an officer's policy, or by their use in a masked or private job"
 
 // ExplainState describes a node's rollout state. It returns "" for a node that is up to date,
 // unless the node serves a smaller variant than it is configured to.

@@ -43,7 +43,7 @@ type Straggler struct {
 	Node    string  `json:"node"`
 	Others  uint32  `json:"others,omitempty"` // number of other nodes that took equally long
 	Seconds float64 `json:"seconds"`          // extra time spent waiting for this node
-	Missed  bool    `json:"missed,omitempty"` // no update was received
+	Missed  bool    `json:"missed,omitempty"` // the node did not respond
 }
 
 // RoundOf converts the protobuf message m to a Round. It returns nil if m is nil.
@@ -82,7 +82,7 @@ func (r *Round) Cells() (took, nodes, straggler string) {
 	if s := r.WaitedFor; s != nil {
 		straggler = fmt.Sprintf("%s%s (%s%s)", s.Node,
 			textIf(s.Others > 0, fmt.Sprintf(" and %d more", s.Others)),
-			Duration(s.Seconds), textIf(s.Missed, ", no update received"))
+			Duration(s.Seconds), textIf(s.Missed, ", no response"))
 	}
 	return Duration(r.Seconds), nodes, straggler
 }
@@ -108,7 +108,7 @@ func (r *Round) text(number uint64) string {
 			who = s.Node + " and " + format.Count(s.Others, "other node")
 		}
 		text += fmt.Sprintf("; it waited an extra %s for %s%s", Duration(s.Seconds), who,
-			textIf(s.Missed, " (no update received)"))
+			textIf(s.Missed, " (no response)"))
 	}
 	return text
 }
