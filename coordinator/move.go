@@ -16,8 +16,8 @@ import (
 // addressMismatchError returns the error for a coordinator whose configured address differs from
 // its registered address and cannot be changed.
 func addressMismatchError(cfg Config, known string) error {
-	fix := "either set address back to its old value and put the new address in the listen setting, " +
-		"or remove the coordinator and join again"
+	fix := "either set address back to its old value and set listen to the address on which the " +
+		"coordinator now listens, or remove the coordinator and join again"
 	if cfg.MayMove {
 		fix = "a coordinator can change its address only if it is the federation's only coordinator"
 	}

@@ -77,7 +77,7 @@ func (g *gauges) setStates(nodes []monitor.Node) {
 			count += boolToFloat(holds(n))
 		}
 		g.set("choir_coordinator_nodes_by_state",
-			"Number of nodes by state: present, resting (outside training hours) or away, and separately "+
+			"Number of nodes by state: present, resting (not accepting tasks) or away, and separately "+
 				"by kind of problem.",
 			count, prometheus.Labels{"state": name})
 	}
