@@ -310,7 +310,7 @@ func (f *Follower) read(
 	for _, p := range reply.Orders {
 		record, err := f.Committed(ctx, p.Proof)
 		if err != nil {
-			return nil, fmt.Errorf("a coordinator sent an invalid proof for an order: %w", err)
+			return nil, fmt.Errorf("cannot verify a coordinator's proof for an order: %w", err)
 		}
 		o, ok := record.(*audit.Order)
 		switch {
