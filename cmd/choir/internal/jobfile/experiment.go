@@ -87,14 +87,15 @@ func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 	for _, n := range []struct {
 		path  string
 		value float64
+		unit  string
 		into  *uint32
 	}{
-		{"cohort.nodes", float64(x.Cohort.Nodes), &j.Goal},
-		{"fleet.least", float64(x.Fleet.Least), &j.MinimumCohort},
-		{"fleet.over_selection", math.Round(percent), &j.OverSelection},
+		{"cohort.nodes", float64(x.Cohort.Nodes), "", &j.Goal},
+		{"fleet.least", float64(x.Fleet.Least), "", &j.MinimumCohort},
+		{"fleet.over_selection", math.Round(percent), " %", &j.OverSelection},
 	} {
 		if !(n.value >= 0 && n.value <= 1<<16) {
-			return j, setting.Errorf(n.path, " is %v; expected 0 to 65536", n.value)
+			return j, setting.Errorf(n.path, " is %v%s; expected 0 to 65536%[2]s", n.value, n.unit)
 		}
 		if n.value > 0 {
 			*n.into = uint32(n.value)

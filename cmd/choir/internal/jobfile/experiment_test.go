@@ -74,8 +74,8 @@ func TestExperimentFileThatIsNoJob(t *testing.T) {
 	for text, want := range map[string]string{
 		"data: {}\ncohort:\n  share: 0.1\n": "x.yaml:3: cohort: share is 0.1, but a job cannot specify its cohort as a fraction of the nodes; set cohort.nodes to the number of nodes instead",
 		"data: {}\ncohort: {nodes: -1}\n":   "x.yaml:2: cohort: nodes is -1; expected 0 to 65536",
-		"data: {}\nfleet: {over_selection: 1e9}\n": "x.yaml:2: fleet: over_selection is 1e+11; " +
-			"expected 0 to 65536",
+		"data: {}\nfleet: {over_selection: 1e9}\n": "x.yaml:2: fleet: over_selection is 1e+11 %; " +
+			"expected 0 to 65536 %",
 		"data: {}\nfleet: {over_selection: 0.004}\n": "x.yaml:2: fleet: over_selection is 0.004, " +
 			"but a job needs a whole percentage; use 0 or 0.01",
 		"data: {}\nrounds: -1\n":                    "x.yaml:2: rounds is -1; expected 0 to 1000000",

@@ -50,12 +50,12 @@ first run choir model compress to distil a student that uses hashed n-grams.
 onnx: a graph for onnxruntime and other runtimes, opset 13. For a model with a schema, the graph
 standardises its inputs. It has one input per column, of shape [rows, 1]: numbers are float32
 (NaN is missing), categories are strings ("" is missing), booleans are bool, and ids are int64 (0 is
-missing). Sequences and texts are passed as hashed ids: int64 of shape [rows, length]. In Python,
-choir.exports.feed builds all inputs from raw values. The outputs are "output" and either
-"probability" or "value". The graph never rejects a value: it clamps numbers to their bounds and
-treats an unknown category as missing. It has the same metadata as safetensors. A network without a
-schema has one "input" and one "output", with the shapes that choir model describe shows and any
-batch size; ids are int64.
+missing). Sequences (their ids) and texts (their hashed n-grams) are int64 of shape [rows, length].
+In Python, choir.exports.feed builds all inputs from raw values. The outputs are "output" and
+either "probability" or "value". The graph never rejects a value: it clamps numbers to their bounds
+and treats an unknown category as missing. It has the same metadata as safetensors. A network
+without a schema has one "input" and one "output", with the shapes that choir model describe shows
+and any batch size; ids are int64.
 
 c: a single C99 file for microcontrollers that computes predictions from raw values, without a heap
 or a C library. It supports networks and trees whose inputs are numbers, booleans, categories and

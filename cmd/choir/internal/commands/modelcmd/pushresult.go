@@ -59,8 +59,8 @@ func (c *pushCommand) printRollout(w io.Writer, r *choirv1.Release) {
 			"%[1]s to roll out to all nodes\n",
 			r.Model)
 	case c.Canary > 0:
-		fmt.Fprintf(w, "warning: --canary had no effect: %s has no earlier release, so all nodes get "+
-			"this one\n",
+		fmt.Fprintf(w, "warning: --canary had no effect: %s has no earlier release that nodes can "+
+			"keep, so all nodes get this one\n",
 			r.Model)
 	}
 }

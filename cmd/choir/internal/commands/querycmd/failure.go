@@ -60,8 +60,8 @@ func failureError(name string, why *reasons.Reason) error {
 		}
 	}
 	if len(hints) == 0 {
-		hints = append(hints, "run choir cluster nodes to see which nodes are connected and within "+
-			"their training hours")
+		hints = append(hints, "run choir cluster nodes to see which nodes are connected and not "+
+			"resting (outside their training hours, on battery or paused)")
 	}
 	if why.Has(reasons.QueryCohort) && !why.Has(reasons.PolicyCohort) {
 		hints = append(hints, "--minimum-cohort sets the number of nodes that must respond")
