@@ -47,7 +47,8 @@ privacy protection than the existing job has, the job is paused.
 
 If a shop's node is damaged or has left the federation, choir up prints a warning and the other
 nodes keep serving; see docs/how-to/recover-up.md. You can move the directory, but a copy of it does
-not start if choir finds the original. Never run both. To add other machines, see docs/how-to/grow.md.
+not start if choir finds the original. Never run both. To add other machines, see
+docs/how-to/grow.md.
 
 Example: choir up chain`
 }
