@@ -47,7 +47,7 @@ func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
 			image = nil
 		case image != nil && image[0]*image[1] > 1 &&
 			(at.size() > 0 || at.width != flat.NumElements(image)):
-			return fmt.Errorf("layer %s reads a flattened image, but only a dense layer may do so "+
+			return fmt.Errorf("layer %s reads a flattened image; expected a dense layer in its place "+
 				"(PyTorch and choir flatten images in different orders)", at.name)
 		}
 		in = at.output()

@@ -54,9 +54,9 @@ func (s Source) warnOfClassOrder(w io.Writer, label *schemas.Column) {
 	digits := strings.Trim(strings.Join(label.Categories, ""), "0123456789") == ""
 	switch {
 	case label.Kind == schemas.Boolean && s.Positive != "" && s.Positive != "0" && s.Positive != "1":
-		fmt.Fprintf(w, unnamed+"choir treats the model's second class as true, unless --positive is a "+
-			"word such as 0, no or false. If %.40q is the model's first class, declare label %s as a "+
-			"category\n",
+		fmt.Fprintf(w, unnamed+"choir assumes that --positive names the model's second class, or its "+
+			"first class for a word such as 0, no or false. If %.40q is the other class, declare "+
+			"label %s as a category\n",
 			s.Positive, label.Name)
 	case digits && slices.IsSortedFunc(label.Categories, byNumber):
 	case !slices.IsSorted(label.Categories):
