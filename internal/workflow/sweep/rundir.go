@@ -70,8 +70,8 @@ func openRunDir(
 	// contents of the files are checked later.
 	case d.relocatedInputs(x, fidelity) != nil:
 	default:
-		return nil, nil, nil, usererr.WithHint(fmt.Errorf("%s contains a run of a different experiment",
-			path),
+		return nil, nil, nil, usererr.WithHint(
+			fmt.Errorf("%s contains a run with different settings or fidelity", path),
 			fmt.Sprintf("compare %s with your experiment, or choose another directory",
 				d.file(experimentFile)))
 	}

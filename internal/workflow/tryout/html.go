@@ -71,7 +71,7 @@ func (r *Result) gainsChart() plot.Intervals {
 // columnsChart plots the permutation importance of the most important columns.
 func (r *Result) columnsChart() plot.Intervals {
 	const maxShown = 10
-	c := plot.Intervals{Title: "change in " + r.metricTitle() + " when shuffled", Bars: true}
+	c := plot.Intervals{Title: "degradation in " + r.metricTitle() + " when shuffled", Bars: true}
 	for _, column := range r.Importance[:min(len(r.Importance), maxShown)] {
 		// Omit columns with less than 1% of the highest importance, because their bars would be too
 		// short to see.

@@ -66,7 +66,7 @@ The examples are divided into training, validation and test splits:
                     validation is the product before it
   a data file       70 %, 10 % and 20 %; with --test, 90 % and 10 %
 
-These architectures take IDs as input, and each goes with one data set:
+These architectures take IDs as input, and go with the following public data sets:
 
   text                  banking77
   rnn, lstm             tinyshakespeare; log_loss is in nats per character
