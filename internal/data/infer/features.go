@@ -131,7 +131,7 @@ func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
 		return
 	}
 	text := fmt.Sprintf("possible label leakage: this column alone explains %.0f %% of the label's "+
-		"variance; ignore the column unless its value is known at prediction time", 100*explained)
+		"variation; ignore the column unless its value is known at prediction time", 100*explained)
 	p.note = joinNotes("warning: "+text, p.note)
 	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", p.name, text))
 }

@@ -10,15 +10,15 @@ import (
 
 // WriteCSV writes rows in the format that ReadCSV reads: a header and one line per row, with an
 // empty field for a missing value. If a row does not match the schema, it writes nothing and
-// returns an error with the row's number, counted from 1. It also fails if the original values
-// cannot be recovered from the rows, which is the case for text, key and hashed columns and for
-// derived sequences.
+// returns an error with the row's number, counted from 1. It also fails if the schema has a text,
+// key or hashed column or a derived sequence, because rows generally do not hold their original
+// values.
 func WriteCSV(w io.Writer, s *schemas.Schema, rows []schemas.Row) error {
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Kind == schemas.Text || c.Kind == schemas.Key || c.Hashed ||
 			schemas.Gathered(c) {
-			return fmt.Errorf("write CSV: column %s: the original values cannot be written, because they "+
-				"are stored only as hashes or numeric ids", c.Name)
+			return fmt.Errorf("write CSV: column %s: text, key, hashed and history columns cannot be "+
+				"written as CSV", c.Name)
 		}
 	}
 	for i, row := range rows {
