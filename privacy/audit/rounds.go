@@ -192,7 +192,7 @@ func (h *history) open(r *RoundOpened) error {
 			r.Round, r.Job)
 	}
 	if j.waiting {
-		return fmt.Errorf("round %d of job %s opened while the job was idle between runs", r.Round, r.Job)
+		return fmt.Errorf("round %d of job %s opened while the job was idle", r.Round, r.Job)
 	}
 	if j.unmasked {
 		return fmt.Errorf("round %d of job %s opened too early: round %d may have been unmasked, so it "+

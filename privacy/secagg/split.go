@@ -57,7 +57,7 @@ func (s Sets) Arrange(
 	if s.Whole {
 		free = slices.DeleteFunc(a.keepFixed(free, s.Fixed), func(c *candidate) bool {
 			if s.Barred[c.Name] {
-				a.exclude(c, "the node's rows were already summed in another node's fixed set")
+				a.exclude(c, "the node has the same rows as a member of a fixed set")
 			}
 			return s.Barred[c.Name]
 		})
