@@ -90,7 +90,7 @@ func readLEAF(path string) (*leafFile, error) {
 		return nil, fmt.Errorf("unexpected text after the object, at byte %d", d.InputOffset()+1)
 	}
 	if f.Train == nil || f.Test == nil {
-		return nil, errors.New("the key train or test is missing; expected both in one object")
+		return nil, errors.New(`expected a JSON object with both a "train" key and a "test" key`)
 	}
 	return f, nil
 }

@@ -70,7 +70,7 @@ func TestLEAFRefuses(t *testing.T) {
 		{`"users": ["b", "a"]`, `"users": ["b", "c"]`, `train: user "c" has no user_data`},
 		{`"test"`, `"tests"`, "unknown field"},
 		{`, "hierarchies"`, `}}, {`, "text after the object, at byte 173"},
-		{leafText, `{"train": {"users": []}}`, "train or test is missing"},
+		{leafText, `{"train": {"users": []}}`, `both a "train" key and a "test" key`},
 		{leafText, `{"train": {"users": [], "user_data": {}}, "test": {}}`, "train: no examples"},
 		{leafText, leafText + "{", "text after the object"},
 		{leafText, "", "EOF"},

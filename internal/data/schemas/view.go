@@ -11,9 +11,9 @@ import (
 // Each job chooses an encoding, which converts columns to model inputs. The schema that nodes store
 // does not include the encoding, so jobs with different encodings can use the same rows.
 //
-// A job works with a view of the schema, which is a copy that also holds the job's encoding. A view
-// has the same serialised form and digest as the schema, but different features and statistics. A
-// model file records the encoding as part of its statistics.
+// A job works with a view of the schema, which is a copy that also holds the job's encoding. The
+// encoding determines the view's features and statistics. It is not serialised, so a view has the
+// same digest as its schema. A model file records the encoding as part of its statistics.
 
 // Kinds of model inputs, for [Schema.WithInputs].
 const (

@@ -63,7 +63,7 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 		factor /= float64(len(trees) / scores)
 	}
 	if members(trees) > min(maxMembers, baseMembers+int64(len(text))/2) {
-		return nil, unsupported(lightGBM, "so many categories in its tree splits")
+		return nil, unsupported(lightGBM, "this many categories in its tree splits")
 	}
 	for i, tree := range trees {
 		if err := tree.addTo(&b.trees, i%scores, factor); err != nil {

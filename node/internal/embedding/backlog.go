@@ -183,8 +183,8 @@ func (w *Worker) encodeTable(
 // be cached.
 var ErrNotSaved = errors.New("the text vectors could not be saved")
 
-// Encode returns the vectors for the training and validation rows of block i, which the caller has
-// read into rows. It computes and caches any vectors that are missing from the store.
+// Encode returns the vectors for the training and validation rows of block i. The `rows` argument
+// must already hold that block. Encode computes and caches any vectors that the store lacks.
 func (w *Worker) Encode(
 	ctx context.Context, sn *store.Snapshot, i int, rows *store.Batch, e vectorcache.Encoding,
 ) (vectorcache.Block, error) {

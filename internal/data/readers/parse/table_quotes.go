@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// bareQuotes is a reader that hides quotation marks inside unquoted fields, as in 12" pizza, from
-// encoding/csv, which would reject them. The LazyQuotes option is not used, because it also lets an
-// unclosed quote silently consume the rest of the file.
+// bareQuotes is a reader that hides stray quotation marks from encoding/csv. That package rejects a
+// quotation mark in an unquoted field, as in 12" pizza. Its LazyQuotes option is not used, because
+// the option also lets an unclosed quote silently consume the rest of the file.
 type bareQuotes struct {
 	r     io.Reader
 	comma byte
