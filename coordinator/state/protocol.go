@@ -334,27 +334,34 @@ func algorithmNeeds(settings []byte) uint32 {
 // SchemaNeeds returns the oldest protocol version that supports a job's schema.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
-		Label   string
-		Image   json.RawMessage
-		Columns []struct {
-			Kind          schemas.Kind
-			Of            string
-			Hashed, Part  json.RawMessage
-			Open, Key     json.RawMessage
-			Zone          json.RawMessage
-			Keep, Encoder json.RawMessage
+		Label      string
+		Image      json.RawMessage
+		LabelDelay json.RawMessage
+		Columns    []struct {
+			Kind            schemas.Kind
+			Of              string
+			Hashed, Part    json.RawMessage
+			Open, Key       json.RawMessage
+			Zone            json.RawMessage
+			Keep, Encoder   json.RawMessage
+			OneOf, Filled   json.RawMessage
+			Duration, Since json.RawMessage
+			Group, Inherit  json.RawMessage
 		}
 	}
 	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
 		// A malformed schema is rejected elsewhere.
 		return protocol.Oldest
 	}
-	version := protocol.RichInputs.NeededIf(s.Image != nil)
+	version := max(protocol.RichInputs.NeededIf(s.Image != nil),
+		protocol.OrderExports.NeededIf(s.LabelDelay != nil))
 	var inline, gathered bool
 	for _, c := range s.Columns {
 		rich := slices.Contains([]schemas.Kind{schemas.ID, schemas.Text, schemas.Sequence}, c.Kind)
 		extended := c.Open != nil || c.Key != nil || c.Kind == schemas.Image
+		derived := c.OneOf != nil || c.Filled != nil || c.Duration != nil || c.Since != nil
 		version = max(version,
+			protocol.OrderExports.NeededIf(derived || c.Group != nil || c.Inherit != nil),
 			protocol.RichInputs.NeededIf(rich || c.Hashed != nil || c.Part != nil),
 			protocol.ExtendedColumns.NeededIf(extended),
 			protocol.TimeZones.NeededIf(c.Zone != nil),

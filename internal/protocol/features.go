@@ -194,6 +194,11 @@ const (
 
 // Features of version 5.
 const (
+	// Models and training
+	//
+	// OrderExports adds derived columns, groups of rows and the label delay to schemas.
+	OrderExports Feature = V5
+
 	// Privacy
 	//
 	// TableHistory makes the coordinators record two things for each table: the fixed sets that its

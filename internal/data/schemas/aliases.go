@@ -34,7 +34,7 @@ type files struct {
 func filesOf(s *Schema) *files {
 	f := &files{grow: s.Grow, aliases: map[string][]string{}}
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Kind == Key {
+		if c := &s.Columns[i]; c.Kind == Key && !c.Group {
 			f.ignore = append(f.ignore, c.Aliases...)
 		} else {
 			f.aliases[c.Name] = c.Aliases

@@ -4,7 +4,8 @@ package schemas
 //
 //   - the range of an id column whose ids are listed or hashed
 //   - the kind and categories of a column that is derived from the time
-//   - the kind of a key or owner column
+//   - the kind of a key, owner or group column
+//   - the kind and unit of a column with oneOf, filled, duration or since
 //   - the pixel columns of an image
 //
 // It also normalises names and categories to Unicode NFC, to match the values read from files. It
@@ -19,6 +20,8 @@ func (s *Schema) Complete() {
 		c.Name, c.Of, c.By = Composed(c.Name), Composed(c.Of), Composed(c.By)
 		composeAll(c.Categories)
 		composeAll(c.Aliases)
+		c.Since = Composed(c.Since)
+		composeAll(c.OneOf)
 		c.complete()
 	}
 	s.completeImage()
@@ -33,6 +36,7 @@ func composeAll(words []string) {
 func (c *Column) complete() {
 	c.completeIdentity()
 	c.completeKept()
+	c.completeDerived()
 	if c.Hashed && c.Owner && c.Max == 0 {
 		c.Max = OwnerHashes
 	}

@@ -34,6 +34,8 @@ func (c *Column) completeIdentity() {
 	switch {
 	case c.Owner && bare:
 		c.Kind, c.Hashed = ID, true
+	case c.Group && (bare || c.Kind == Key):
+		c.Kind, c.Hashed, c.Required = Key, false, false
 	// Do not mark a key column as required. New files must contain that column, but older rows and
 	// feedback rows may have no value for it.
 	case c.Key && bare, c.Kind == Key:
@@ -48,7 +50,7 @@ func (c *Column) checkKeyColumn(label bool) error {
 	const alone = "remove all settings except name and key, so that the column is only a key and " +
 		"not a feature"
 	switch {
-	case c.Kind == Key && (!c.Key || c.Required):
+	case c.Kind == Key && (!c.Key && !c.Group || c.Required):
 		return errors.New("a column of kind key must have key: true and must not set required")
 	case !c.Key:
 	case label && c.Kind != ID:
@@ -119,7 +121,7 @@ func (s *Schema) Keyed() bool {
 // WithoutKeys returns the form of the schema that jobs and models use. It differs from s as
 // follows:
 //
-//   - Columns of kind Key are moved to the Ignore list.
+//   - Columns of kind Key are moved to the Ignore list, except for the group column.
 //   - The Key field of all other columns is cleared.
 //   - The Grow setting and the column aliases are moved to an unexported field, so the result can
 //     still read the table's files.
@@ -137,7 +139,7 @@ func (s *Schema) WithoutKeys() *Schema {
 	out.Columns, out.Ignore = nil, slices.Clone(s.Ignore)
 	for _, c := range s.Columns {
 		switch c.Key = false; {
-		case c.Kind != Key:
+		case c.Kind != Key || c.Group:
 			out.Columns = append(out.Columns, c)
 		case !slices.Contains(out.Ignore, c.Name):
 			out.Ignore = append(out.Ignore, c.Name)

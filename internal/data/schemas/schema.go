@@ -128,6 +128,22 @@ type Column struct {
 	// Digest is the hex digest of the encoder's file. The CLI sets it in a job's schema.
 	Digest string `json:"digest,omitempty"`
 	Dim    int    `json:"dim,omitempty"` // dimension of the text encoder's embeddings
+
+	// OneOf makes a boolean column true if its cell is one of these values, and false for any other.
+	OneOf []string `json:"oneOf,omitempty"`
+	// Filled makes a boolean column true if its cell has a value, and false if it is empty.
+	Filled bool `json:"filled,omitempty"`
+	// Duration makes a numeric column read durations such as 26:48:40. It gives the column's unit:
+	// "days", "hours", "minutes" or "seconds".
+	Duration string `json:"duration,omitempty"`
+	// Since names the time column. The cells of this numeric column are then dates, and its value is
+	// the time from the row's time to that date, in the unit that Duration gives.
+	Since string `json:"since,omitempty"`
+	// Group marks the column that identifies rows that belong together, such as an order's lines.
+	// They share their split. The column is not a feature.
+	Group bool `json:"group,omitempty"`
+	// Inherit fills an empty cell with the value from the first row of its group in the same file.
+	Inherit bool `json:"inherit,omitempty"`
 }
 
 // Schema describes the rows of one data set.
@@ -144,6 +160,9 @@ type Schema struct {
 	Image []int `json:"image,omitempty"`
 	// Grow lets a table add categories and widen ranges as it receives rows.
 	Grow bool `json:"grow,omitempty"`
+	// LabelDelay is how long after a row's time its label is final, such as 30d. A label that was
+	// reported earlier is not used for training or evaluation. It requires a time column.
+	LabelDelay string `json:"labelDelay,omitempty"`
 
 	view  view   // set by WithInputs
 	files *files // set by WithoutKeys
@@ -216,6 +235,9 @@ func (s *Schema) Validate() error {
 			fmt.Errorf("schema %s: label %s is hashed, so predictions could not name the original ids; list its ids in categories", s.Name, s.Label))
 	}
 	if err := s.checkSequences(); err != nil {
+		return fmt.Errorf("schema %s: %w", s.Name, err)
+	}
+	if err := cmp.Or(s.checkDerived(), s.checkGroup(), s.checkLabelDelay()); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
 	if err := s.checkImage(); err != nil {
@@ -331,6 +353,8 @@ func (c *Column) checkFields() error {
 		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
 		{c.Zone != "", "zone", []Kind{Time}},
+		{c.OneOf != nil || c.Filled, "oneOf or filled", []Kind{Boolean}},
+		{c.Duration != "" || c.Since != "", "duration or since", []Kind{Numeric}},
 		{c.Part == "" && (c.Of != "" || c.By != ""), "of or by", []Kind{Sequence}},
 	} {
 		if f.set && !slices.Contains(f.belong, c.Kind) {

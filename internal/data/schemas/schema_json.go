@@ -15,6 +15,7 @@ var schemaKeys = []string{
 	"kind", "min", "max", "categories", "longTail", "required",
 	"length", "buckets", "words", "characters", "seed", "hashed", "of", "by", "part",
 	"owner", "open", "key", "shape", "aliases", "zone", "keep", "encoder", "digest", "dim",
+	"oneOf", "filled", "duration", "since", "group", "inherit", "labelDelay",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong

@@ -63,6 +63,11 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 	for i := range c.Shops {
 		c.Shops[i].Read = from.Flags.withDetected(from.Format, joint.Settings[i])
 	}
+	if from.Review != nil {
+		if err := from.Review(d, c.Shops); err != nil {
+			return nil, err
+		}
+	}
 	c.Schema, c.PersonalNodes = d.Schema, joint.NodesArePeople
 	if from.Schema != "" {
 		return c, nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
@@ -97,6 +98,9 @@ type SchemaSource struct {
 	Encoder string // optional encoder for all text columns: a hub model or a directory
 	Out     string // directory that the schema will be written to
 	Dated   bool   // keep a date column even if a few of its values are invalid
+	// Review, if not nil, is called by DraftShared before it explains the schema and formats it as
+	// text. The shops have their format options by then. It may change an inferred draft.
+	Review func(d *infer.Draft, shops []shopsfile.Shop) error
 }
 
 // WriteSchema writes an inferred schema, or a copy of the user's schema, to the directory. It
