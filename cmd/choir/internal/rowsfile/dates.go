@@ -33,7 +33,7 @@ func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 		}
 	}
 	for _, name := range names {
-		if from.Period != "" && !strings.EqualFold(name, from.Period) {
+		if from.Time != "" && !strings.EqualFold(name, from.Time) {
 			continue
 		}
 		s := withTimeColumn(*d.Schema, name)

@@ -86,18 +86,12 @@ type SchemaSource struct {
 	Flags        *Flags
 	Schema       string // path of the user's schema; if empty, a schema is inferred
 	Draft        infer.DraftOptions
-	// Owner is the name of the column that identifies each row's customer. The value NoOwner means
-	// that there is no such column. If Owner is empty, the column is detected automatically.
-	//
-	// The DraftShared function uses this field when it infers a schema. A schema that the user
-	// supplies must agree with this field.
-	Owner string
-	// Period optionally names a column that identifies a span of time, such as the year. An
-	// inferred schema ignores this column unless its values are times.
-	Period  string
+	DraftFlags   // A schema that the user supplies must agree with these flags.
+
 	Encoder string // optional encoder for all text columns: a hub model or a directory
 	Out     string // directory that the schema will be written to
 	Dated   bool   // keep a date column even if a few of its values are invalid
+
 	// Review, if not nil, is called by DraftShared before it explains the schema and formats it as
 	// text. The shops have their format options by then. It may change an inferred draft.
 	Review func(d *infer.Draft, shops []shopsfile.Shop) error
@@ -117,7 +111,7 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 	if from.Draft.Label == "" {
 		fmt.Fprintf(t.Err, "the label is %s; choose another with --label\n", d.Schema.Label)
 	}
-	if from.Dated && keepDateColumn(t, d, from) || ignorePeriod(d.Draft, from.Period) {
+	if from.Dated && keepDateColumn(t, d, from) || ignorePeriod(d.Draft, from.Time) {
 		if d.Text, err = draftText(d.Draft, filepath.Base(from.File)); err != nil {
 			return d.Read, err
 		}

@@ -75,7 +75,7 @@ func TestOwnerOfAChain(t *testing.T) {
 			refusal: "is also listed under ignore; remove it from that list"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			source := SchemaSource{Flags: &Flags{}, Owner: c.flag}
+			source := SchemaSource{Flags: &Flags{}, DraftFlags: DraftFlags{Owner: c.flag}}
 			source.Draft.Label = c.label
 			d, err := draftChainFrom(t, source, c.schema, c.files...)
 			if err != nil || c.refusal != "" {

@@ -33,6 +33,7 @@ type schemaCommand struct {
 	Label   string `help:"For --draft: the column to predict. Default: inferred from the data." placeholder:"COLUMN"`
 	NodesBy string `help:"For --draft: a column that identifies each row's node. The schema ignores this column." placeholder:"COLUMN"`
 	Encoder string `help:"For --draft: the name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
+	rowsfile.DraftFlags
 	rowsfile.Flags
 }
 

@@ -25,7 +25,6 @@ type replayCommand struct {
 	cli.OutputFlag
 	File     string `arg:"" help:"Data file: CSV, JSON lines, Parquet or .xlsx, optionally gzipped; or a directory of Parquet files." type:"path"`
 	Label    string `help:"The column to predict. Default: inferred from the file." placeholder:"COLUMN"`
-	Time     string `help:"The column that orders the rows in time: dates, or numbers such as years. Default: the schema's time column." placeholder:"COLUMN"`
 	Every    string `help:"Length of a period, such as 1d, 7d, month or year, or a number if the time column is numeric. Default: 1d, or 1 for a numeric column. The default is increased if it would give more than 400 periods." placeholder:"LENGTH"`
 	From     string `help:"The first period to evaluate, such as 2026-03-01 or 1996. Default: the period after the first fifth of the rows." placeholder:"WHEN"`
 	Feedback bool   `help:"After a period is evaluated, send its outcomes to the nodes as feedback on their predictions, instead of importing its rows."`
@@ -39,6 +38,7 @@ type replayCommand struct {
 	Force    bool   `help:"Overwrite the files of an earlier replay."`
 	Verbose  bool   `help:"Print the logs of nodes and coordinators."`
 	Format   string `help:"File format: csv or jsonl. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl," default:""`
+	rowsfile.DraftFlags
 	rowsfile.Flags
 
 	Coordinators int `help:"Number of coordinators, 1 to 7. One is the fastest." default:"1"`
@@ -135,7 +135,7 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 		source.Nodes = *c.Nodes
 	}
 	source.Read, err = out.WriteSchema(t, rowsfile.SchemaSource{File: c.File, Format: c.Format,
-		Flags: &c.Flags, Schema: c.Schema, Dated: true, Period: c.Time,
+		Flags: &c.Flags, Schema: c.Schema, DraftFlags: c.DraftFlags, Dated: true,
 		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return nil, err

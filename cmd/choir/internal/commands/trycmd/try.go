@@ -32,13 +32,13 @@ type Command struct {
 	Files   []string `arg:"" name:"file" help:"One data file per shop, or a directory of such files: CSV, JSON lines, Parquet or .xlsx, optionally gzipped. A directory of Parquet parts counts as one file." type:"path"`
 	Label   string   `help:"The column to predict. Default: inferred from the files." placeholder:"COLUMN"`
 	NodesBy string   `help:"With a single file: the column that assigns each row to a node, such as the shop. choir up later starts these nodes too, unless the column's values identify people. Default: assign rows to 10 nodes at random." placeholder:"COLUMN"`
-	Owner   string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred from the files." placeholder:"COLUMN"`
 	Out     string   `help:"Write the output files to DIR. Default: NAME-try for one input called NAME, and shops-try for several inputs." placeholder:"DIR"`
 	Force   bool     `help:"Overwrite the files of an earlier run."`
 	Schema  string   `help:"Use this schema, such as a corrected draft, instead of inferring one." placeholder:"FILE" type:"path"`
 	Encoder string   `help:"Name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
 	Seed    uint64   `help:"Random seed for splitting the rows and for training." placeholder:"N"`
 	Format  string   `help:"Format of the files: csv, jsonl or text. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl,text," default:""`
+	rowsfile.DraftFlags
 	rowsfile.Flags
 }
 
@@ -89,8 +89,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	chain, err := rowsfile.DraftShared(t, shops, rowsfile.SchemaSource{Format: c.Format,
-		Flags: &c.Flags, Schema: c.Schema, Owner: c.Owner, Encoder: c.Encoder, Out: out.Path(""),
-		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
+		Flags: &c.Flags, Schema: c.Schema, DraftFlags: c.DraftFlags, Encoder: c.Encoder,
+		Out: out.Path(""), Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return err
 	}
