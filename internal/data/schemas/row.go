@@ -12,8 +12,8 @@ import (
 // Row is one example: the values of all columns, in the schema's order.
 //
 // Most columns have one value: a number, an id, the index of a category, 0 or 1 for a boolean, or
-// seconds for a time. NaN means that the value is missing. In a stored row, the label is never
-// missing.
+// seconds for a time. NaN means that the value is missing. In a stored row, the label is missing
+// only if the schema has a label delay.
 //
 // Other columns have several values:
 //
@@ -50,7 +50,9 @@ func (s *Schema) labelPlace() int {
 
 // Check returns an error if a row does not match the schema. The error message may contain a value
 // from the row.
-func (s *Schema) Check(r Row) error {
+func (s *Schema) Check(r Row) error { return s.check(r, true) }
+
+func (s *Schema) check(r Row, needsLabel bool) error {
 	if want := s.Values(); len(r) != want {
 		return fmt.Errorf("the row has %d values; expected %d", len(r), want)
 	}
@@ -58,7 +60,12 @@ func (s *Schema) Check(r Row) error {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		n := c.values()
-		if err := c.check(r[at:at+n], c.Name == s.Label); err != nil {
+		label := c.Name == s.Label
+		if label && !needsLabel && math.IsNaN(r[at]) {
+			at += n
+			continue
+		}
+		if err := c.check(r[at:at+n], label); err != nil {
 			return fmt.Errorf("column %s: %w", c.Name, err)
 		}
 		at += n

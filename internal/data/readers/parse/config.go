@@ -65,6 +65,9 @@ type Config struct {
 	// Unlabelled allows rows without a label, and files without the label column. A missing label
 	// is NaN.
 	Unlabelled bool `json:"-"`
+	// KeepOpen delivers the rows that Skipped.NoOutcome counts, with NaN as their label. Unlike
+	// Unlabelled, it still requires the label column.
+	KeepOpen bool `json:"-"`
 	// Batch means that the input is a small batch of JSON events rather than a full export. In such
 	// a batch, the column that identifies a row's owner may be absent from every event.
 	Batch bool `json:"-"`

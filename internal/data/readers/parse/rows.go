@@ -115,10 +115,10 @@ func (f *rowReader) readAll(
 // back otherwise.
 func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 	counts, g := err == nil, f.fields.config.Growth
-	if counts && f.schema.Grow && !f.fields.config.Unlabelled &&
+	if counts && f.allowsOpenRows() && !f.fields.config.Unlabelled &&
 		math.IsNaN(row[f.places[f.label]]) {
 		f.skipped.NoOutcome++
-		counts = false
+		counts = f.fields.config.KeepOpen
 	}
 	if counts && f.lacksOwner {
 		f.skipped.NoOwner++
@@ -134,6 +134,10 @@ func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 	}
 	return counts
 }
+
+// allowsOpenRows reports whether an empty label means that the outcome is not known yet. Otherwise
+// it is an error.
+func (f *rowReader) allowsOpenRows() bool { return f.schema.Grow || f.schema.LabelDelay != "" }
 
 // rowInfo is the metadata that the caller receives with a row.
 type rowInfo struct {
@@ -187,7 +191,7 @@ func (f *rowReader) set(
 		err = errNoLabel
 	}
 	if k == f.label && err != nil && (err == errNoLabel || f.fields.lastEmpty) {
-		if f.schema.Grow {
+		if f.allowsOpenRows() {
 			into[0] = math.NaN()
 			return nil
 		}

@@ -1,0 +1,65 @@
+package schemas
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// Maturity decides whether a row's label is final under Schema.LabelDelay. A label is mature if it
+// was reported at least that long after the row's time. All times are Unix times in seconds.
+type Maturity struct {
+	time, label int   // offsets in a row
+	delay       int64 // in seconds
+}
+
+// NewMaturity returns the Maturity of a valid schema, or nil if it has no label delay.
+func NewMaturity(s *Schema) *Maturity {
+	if s.LabelDelay == "" {
+		return nil
+	}
+	k := slices.IndexFunc(s.Columns, func(c Column) bool { return c.Kind == Time })
+	return &Maturity{s.places()[k], s.labelPlace(), int64(LabelDelay(s) / time.Second)}
+}
+
+// Labelled reports whether the row has a label.
+func (m *Maturity) Labelled(row Row) bool { return !math.IsNaN(row[m.label]) }
+
+// Due returns when the row's delay ends, or math.MaxInt64 if the row has no time.
+func (m *Maturity) Due(row Row) int64 {
+	at := StoredTime(row[m.time])
+	if at.IsZero() {
+		return math.MaxInt64
+	}
+	return at.Unix() + m.delay
+}
+
+// Mature reports whether the row has a label that is final if it was reported at the given time.
+func (m *Maturity) Mature(row Row, reported int64) bool {
+	return m.Labelled(row) && m.Due(row) <= reported
+}
+
+// Newest computes how recent a file is, one row at a time. It returns the later of `newest` and the
+// row's time, but at most `now`. It ignores a time that is more than a day after `now`, which no
+// time zone can explain, so that a mistyped date does not make every label mature.
+func (m *Maturity) Newest(newest int64, row Row, now int64) int64 {
+	const day = 24 * 60 * 60
+	if at := m.Due(row) - m.delay; at <= now+day {
+		return max(newest, min(at, now))
+	}
+	return newest
+}
+
+// CheckStored is like Schema.Check, for a row of a table. If the schema has a label delay, the row
+// may lack its label.
+func CheckStored(s *Schema, r Row) error { return s.check(r, s.LabelDelay == "") }
+
+// GroupKeys returns Keys that hash a row's group, or nil if the schema has no group column.
+func GroupKeys(s *Schema) *Keys {
+	k := GroupIndex(s)
+	if k < 0 {
+		return nil
+	}
+	from, to := s.Place(s.Columns[k].Name)
+	return &Keys{[]keyColumn{{&s.Columns[k], from, to}}}
+}
