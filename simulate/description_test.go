@@ -20,7 +20,7 @@ var jobOnlyKeys = []string{
 	// An experiment publishes no release.
 	"model", "publish", "canary", "unseen", "alert", "unsure", "validation", "gate_int8", "prune",
 	"gate_pruned", "gate_student", "gate_answers", "student", "student_hidden", "student_rows",
-	"student_temperature", "student_epochs", "student_rate",
+	"student_temperature", "student_epochs", "student_rate", "backtest",
 }
 
 // fill changes every setting in v to a different value.

@@ -278,6 +278,19 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 
 	"choir.v1.ControlJob.for_protection": protocol.SwitchToMasking,
 
+	"choir.v1.OpenRound.baseline_counts":   protocol.BaselineMetrics,
+	"choir.v1.EvaluationSum.baseline":      protocol.BaselineMetrics,
+	"choir.v1.BaselineMetrics.metric":      protocol.BaselineMetrics,
+	"choir.v1.BaselineMetrics.loss":        protocol.BaselineMetrics,
+	"choir.v1.BaselineMetrics.groups":      protocol.BaselineMetrics,
+	"choir.v1.BaselineMetrics.rare_groups": protocol.BaselineMetrics,
+	"choir.v1.SubmitJob.backtest":          protocol.BaselineMetrics,
+	"choir.v1.Backtest.metric":             protocol.BaselineMetrics,
+	"choir.v1.Backtest.value":              protocol.BaselineMetrics,
+	"choir.v1.Backtest.baseline":           protocol.BaselineMetrics,
+	"choir.v1.Backtest.rows":               protocol.BaselineMetrics,
+	"choir.v1.Backtest.from":               protocol.BaselineMetrics,
+
 	"choir.v1.AbandonRound.cause": protocol.ReasonCodes,
 	"choir.v1.EndJob.cause":       protocol.ReasonCodes,
 	"choir.v1.Reason.code":        protocol.ReasonCodes,

@@ -53,11 +53,16 @@ type Chance struct {
 
 // ChanceOf returns the chance-level metrics for the labels y. For a binary label, pass 1 as the
 // number of classes.
-func ChanceOf(y []float32, classes int) (c Chance) {
+func ChanceOf(y []float32, classes int) Chance {
 	b := NewBaseline(classes)
 	for _, label := range y {
 		b.Add(float64(label))
 	}
+	return b.Chance()
+}
+
+// Chance returns the chance-level metrics for the class counts.
+func (b Baseline) Chance() (c Chance) {
 	for _, n := range b.Counts {
 		if n > 0 {
 			share := n / b.Rows

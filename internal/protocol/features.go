@@ -199,6 +199,12 @@ const (
 	// OrderExports adds derived columns, groups of rows and the label delay to schemas.
 	OrderExports Feature = V5
 
+	// Evaluation
+	//
+	// BaselineMetrics records, with each release, the metrics of a baseline on the same rows and the
+	// job's backtest.
+	BaselineMetrics Feature = V5
+
 	// Privacy
 	//
 	// TableHistory makes the coordinators record two things for each table: the fixed sets that its

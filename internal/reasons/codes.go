@@ -142,6 +142,14 @@ const (
 	MetricDegraded Code = "METRIC_DEGRADED"
 )
 
+// Reasons why a release is not known to be better than its baseline.
+const (
+	AtBaseline      Code = "AT_BASELINE"
+	TooFewEvaluated Code = "TOO_FEW_EVALUATED"
+	BaselineUnknown Code = "BASELINE_UNKNOWN"
+	NeedsPublicRows Code = "NEEDS_PUBLIC_ROWS"
+)
+
 // Reasons why a round, a run or a job failed.
 const (
 	RunFailed      Code = "RUN_FAILED"

@@ -141,6 +141,14 @@ var texts = map[Code]string{
 	WorseForRows: "the new model is clearly worse for %s of %s nodes, and those nodes hold most of " +
 		"the %s evaluated rows; %s",
 
+	AtBaseline: "the model is not clearly better than %s on %s",
+	TooFewEvaluated: "the model was evaluated on too few rows to compare it with a baseline: %s, " +
+		"but at least %s are needed",
+	BaselineUnknown: "the baseline is unknown, because the release was not evaluated on a table's " +
+		"rows, or a node or coordinator ran an older version of choir",
+	NeedsPublicRows: "the baseline is unknown, because a private job is evaluated only on public " +
+		"rows; set validation to a file of public rows",
+
 	RunFailed:     "the run failed: %s",
 	RunsFailed:    "%s consecutive runs failed; the last one: %s",
 	RoundsVoid:    "%s consecutive rounds were void; the last one was round %s: %s",

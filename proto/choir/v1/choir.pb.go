@@ -3342,9 +3342,12 @@ type Task struct {
 	// True if the last reviewed candidate is the served model, which the others must beat.
 	AgainstServed bool `protobuf:"varint,84,opt,name=against_served,json=againstServed,proto3" json:"against_served,omitempty"`
 	// In recurring jobs, the digest of the job terms, which changes with each job update.
-	Terms         []byte `protobuf:"bytes,85,opt,name=terms,proto3" json:"terms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Terms []byte `protobuf:"bytes,85,opt,name=terms,proto3" json:"terms,omitempty"`
+	// In evaluation rounds with a review, true if the update also has the counts from which the
+	// baseline is computed; see internal/eval/baseline.
+	BaselineCounts bool `protobuf:"varint,86,opt,name=baseline_counts,json=baselineCounts,proto3" json:"baseline_counts,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Task) Reset() {
@@ -3564,6 +3567,13 @@ func (x *Task) GetTerms() []byte {
 		return x.Terms
 	}
 	return nil
+}
+
+func (x *Task) GetBaselineCounts() bool {
+	if x != nil {
+		return x.BaselineCounts
+	}
+	return false
 }
 
 type ExchangeRequest struct {
@@ -5353,7 +5363,8 @@ type Release struct {
 	WindowDays  uint32     `protobuf:"varint,101,opt,name=window_days,json=windowDays,proto3" json:"window_days,omitempty"` // number of days of rows that the private job read; 0 means no limit
 	// True if the release is differentially private and replaces a non-private release even if it
 	// performs worse.
-	ReplacesPlain bool `protobuf:"varint,102,opt,name=replaces_plain,json=replacesPlain,proto3" json:"replaces_plain,omitempty"`
+	ReplacesPlain bool      `protobuf:"varint,102,opt,name=replaces_plain,json=replacesPlain,proto3" json:"replaces_plain,omitempty"`
+	Standing      *Standing `protobuf:"bytes,190,opt,name=standing,proto3" json:"standing,omitempty"` // set only for operators
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5533,6 +5544,13 @@ func (x *Release) GetReplacesPlain() bool {
 		return x.ReplacesPlain
 	}
 	return false
+}
+
+func (x *Release) GetStanding() *Standing {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
 }
 
 // Canary describes which nodes receive a release until an operator promotes it, and how the release
@@ -5831,7 +5849,10 @@ type EvaluationSum struct {
 	MeanRatioPpm uint32 `protobuf:"varint,110,opt,name=mean_ratio_ppm,json=meanRatioPpm,proto3" json:"mean_ratio_ppm,omitempty"`
 	// For a variant of a job with gate_answers, one minus the variant's agreement with float32, in
 	// millionths from 1 to 10^6; 0 if unknown. See internal/eval/gate.
-	DistancePpm   uint32 `protobuf:"varint,140,opt,name=distance_ppm,json=distancePpm,proto3" json:"distance_ppm,omitempty"`
+	DistancePpm uint32 `protobuf:"varint,140,opt,name=distance_ppm,json=distancePpm,proto3" json:"distance_ppm,omitempty"`
+	// The baseline on the same rows. It is set only for the candidates of a release, and is absent if
+	// it is unknown.
+	Baseline      *BaselineMetrics `protobuf:"bytes,190,opt,name=baseline,proto3" json:"baseline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5957,6 +5978,254 @@ func (x *EvaluationSum) GetDistancePpm() uint32 {
 	return 0
 }
 
+func (x *EvaluationSum) GetBaseline() *BaselineMetrics {
+	if x != nil {
+		return x.Baseline
+	}
+	return nil
+}
+
+// BaselineMetrics holds the metrics of the constant prediction, or of recommending popular items.
+type BaselineMetrics struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Metric int64                  `protobuf:"varint,1,opt,name=metric,proto3" json:"metric,omitempty"` // the task's primary metric, in millionths
+	Loss   int64                  `protobuf:"varint,2,opt,name=loss,proto3" json:"loss,omitempty"`     // for a classifier, the mean cross entropy in millionths of a nat
+	Groups int64                  `protobuf:"varint,3,opt,name=groups,proto3" json:"groups,omitempty"` // number of groups of rows; the number of rows if there is no group column
+	// For a classifier, how many of the groups have a row outside the most frequent class.
+	RareGroups    int64 `protobuf:"varint,4,opt,name=rare_groups,json=rareGroups,proto3" json:"rare_groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BaselineMetrics) Reset() {
+	*x = BaselineMetrics{}
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BaselineMetrics) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BaselineMetrics) ProtoMessage() {}
+
+func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BaselineMetrics.ProtoReflect.Descriptor instead.
+func (*BaselineMetrics) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *BaselineMetrics) GetMetric() int64 {
+	if x != nil {
+		return x.Metric
+	}
+	return 0
+}
+
+func (x *BaselineMetrics) GetLoss() int64 {
+	if x != nil {
+		return x.Loss
+	}
+	return 0
+}
+
+func (x *BaselineMetrics) GetGroups() int64 {
+	if x != nil {
+		return x.Groups
+	}
+	return 0
+}
+
+func (x *BaselineMetrics) GetRareGroups() int64 {
+	if x != nil {
+		return x.RareGroups
+	}
+	return 0
+}
+
+// Standing compares a release with its baseline. It is for information only.
+type Standing struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Metric      *Figure                `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`                               // the primary validation metric; absent if the release has none
+	Baseline    *Figure                `protobuf:"bytes,2,opt,name=baseline,proto3" json:"baseline,omitempty"`                           // the baseline's value of that metric on the same rows; absent if unknown
+	RandomSplit bool                   `protobuf:"varint,3,opt,name=random_split,json=randomSplit,proto3" json:"random_split,omitempty"` // true if the rows are the nodes' validation splits
+	Public      bool                   `protobuf:"varint,4,opt,name=public,proto3" json:"public,omitempty"`                              // true if the rows are the job's public validation set
+	// Why the release is not known to be better than the baseline; empty if it is clearly better.
+	Reason        string    `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cause         *Reason   `protobuf:"bytes,6,opt,name=cause,proto3" json:"cause,omitempty"`
+	Backtest      *Backtest `protobuf:"bytes,7,opt,name=backtest,proto3" json:"backtest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Standing) Reset() {
+	*x = Standing{}
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Standing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Standing) ProtoMessage() {}
+
+func (x *Standing) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Standing.ProtoReflect.Descriptor instead.
+func (*Standing) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *Standing) GetMetric() *Figure {
+	if x != nil {
+		return x.Metric
+	}
+	return nil
+}
+
+func (x *Standing) GetBaseline() *Figure {
+	if x != nil {
+		return x.Baseline
+	}
+	return nil
+}
+
+func (x *Standing) GetRandomSplit() bool {
+	if x != nil {
+		return x.RandomSplit
+	}
+	return false
+}
+
+func (x *Standing) GetPublic() bool {
+	if x != nil {
+		return x.Public
+	}
+	return false
+}
+
+func (x *Standing) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Standing) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
+func (x *Standing) GetBacktest() *Backtest {
+	if x != nil {
+		return x.Backtest
+	}
+	return nil
+}
+
+// Backtest is a metric that choir try measured on rows later than those that it trained on.
+type Backtest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Metric        string                 `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`      // see Figure.key
+	Value         int64                  `protobuf:"varint,2,opt,name=value,proto3" json:"value,omitempty"`       // in millionths
+	Baseline      int64                  `protobuf:"varint,3,opt,name=baseline,proto3" json:"baseline,omitempty"` // in millionths
+	Rows          int64                  `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
+	From          string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"` // date of the first row, such as 2026-05-01; may be empty
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Backtest) Reset() {
+	*x = Backtest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Backtest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Backtest) ProtoMessage() {}
+
+func (x *Backtest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Backtest.ProtoReflect.Descriptor instead.
+func (*Backtest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *Backtest) GetMetric() string {
+	if x != nil {
+		return x.Metric
+	}
+	return ""
+}
+
+func (x *Backtest) GetValue() int64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *Backtest) GetBaseline() int64 {
+	if x != nil {
+		return x.Baseline
+	}
+	return 0
+}
+
+func (x *Backtest) GetRows() int64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *Backtest) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
 // Figure is the value of one model quality metric. In a list, the first is the primary metric, on
 // which decisions are based.
 type Figure struct {
@@ -5971,7 +6240,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5983,7 +6252,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5996,7 +6265,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Figure) GetKey() string {
@@ -6041,7 +6310,7 @@ type Measurement struct {
 
 func (x *Measurement) Reset() {
 	*x = Measurement{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6053,7 +6322,7 @@ func (x *Measurement) String() string {
 func (*Measurement) ProtoMessage() {}
 
 func (x *Measurement) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6066,7 +6335,7 @@ func (x *Measurement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
 func (*Measurement) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Measurement) GetTimeMs() int64 {
@@ -6119,7 +6388,7 @@ type TrafficReading struct {
 
 func (x *TrafficReading) Reset() {
 	*x = TrafficReading{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6131,7 +6400,7 @@ func (x *TrafficReading) String() string {
 func (*TrafficReading) ProtoMessage() {}
 
 func (x *TrafficReading) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6144,7 +6413,7 @@ func (x *TrafficReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
 func (*TrafficReading) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *TrafficReading) GetCoordinator() string {
@@ -6194,7 +6463,7 @@ type StepTime struct {
 
 func (x *StepTime) Reset() {
 	*x = StepTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6206,7 +6475,7 @@ func (x *StepTime) String() string {
 func (*StepTime) ProtoMessage() {}
 
 func (x *StepTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6219,7 +6488,7 @@ func (x *StepTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
 func (*StepTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StepTime) GetStep() Step {
@@ -6249,7 +6518,7 @@ type Straggler struct {
 
 func (x *Straggler) Reset() {
 	*x = Straggler{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6261,7 +6530,7 @@ func (x *Straggler) String() string {
 func (*Straggler) ProtoMessage() {}
 
 func (x *Straggler) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6274,7 +6543,7 @@ func (x *Straggler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
 func (*Straggler) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Straggler) GetNode() string {
@@ -6320,7 +6589,7 @@ type RoundTime struct {
 
 func (x *RoundTime) Reset() {
 	*x = RoundTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6332,7 +6601,7 @@ func (x *RoundTime) String() string {
 func (*RoundTime) ProtoMessage() {}
 
 func (x *RoundTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6345,7 +6614,7 @@ func (x *RoundTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
 func (*RoundTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RoundTime) GetOpenedMs() int64 {
@@ -6401,7 +6670,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6413,7 +6682,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6426,7 +6695,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Usage) GetStartedMs() int64 {
@@ -6491,7 +6760,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6503,7 +6772,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6516,7 +6785,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -6567,7 +6836,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6579,7 +6848,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6592,7 +6861,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -6628,7 +6897,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6640,7 +6909,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6653,7 +6922,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -6680,7 +6949,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6692,7 +6961,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6705,7 +6974,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -6739,7 +7008,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6751,7 +7020,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6764,7 +7033,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -6839,7 +7108,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6851,7 +7120,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6864,7 +7133,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -6882,7 +7151,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6894,7 +7163,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6907,7 +7176,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 type ListNodesRequest struct {
@@ -6920,7 +7189,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6932,7 +7201,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6945,7 +7214,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -6972,7 +7241,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6984,7 +7253,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6997,7 +7266,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -7049,7 +7318,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7061,7 +7330,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7074,7 +7343,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -7230,7 +7499,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7242,7 +7511,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7255,7 +7524,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -7298,7 +7567,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7310,7 +7579,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7323,7 +7592,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Uptake) GetModel() string {
@@ -7395,7 +7664,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7407,7 +7676,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7420,7 +7689,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -7462,7 +7731,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7474,7 +7743,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7487,7 +7756,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -7520,7 +7789,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7532,7 +7801,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7545,7 +7814,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -7563,7 +7832,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7575,7 +7844,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7588,7 +7857,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 type RevokePersonRequest struct {
@@ -7602,7 +7871,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7614,7 +7883,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7627,7 +7896,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -7652,7 +7921,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7664,7 +7933,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7677,7 +7946,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 type ListJoinsRequest struct {
@@ -7688,7 +7957,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7700,7 +7969,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7713,7 +7982,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 type ListJoinsReply struct {
@@ -7725,7 +7994,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7737,7 +8006,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7750,7 +8019,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -7773,7 +8042,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7785,7 +8054,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7798,7 +8067,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -7847,7 +8116,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7859,7 +8128,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7872,7 +8141,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -7904,7 +8173,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7916,7 +8185,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7929,7 +8198,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -7941,7 +8210,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7953,7 +8222,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7966,7 +8235,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -7984,7 +8253,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7996,7 +8265,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8009,7 +8278,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 type ListCertificatesRequest struct {
@@ -8020,7 +8289,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8032,7 +8301,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8045,7 +8314,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 type ListCertificatesReply struct {
@@ -8063,7 +8332,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8075,7 +8344,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8088,7 +8357,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -8131,7 +8400,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8143,7 +8412,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8156,7 +8425,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -8191,7 +8460,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8203,7 +8472,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8216,7 +8485,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -8253,7 +8522,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8265,7 +8534,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8278,7 +8547,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -8324,7 +8593,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8336,7 +8605,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8349,7 +8618,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 type RenewCoordinatorRequest struct {
@@ -8361,7 +8630,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8373,7 +8642,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8386,7 +8655,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -8404,7 +8673,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8416,7 +8685,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8429,7 +8698,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 type AdmitOfficerRequest struct {
@@ -8444,7 +8713,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8456,7 +8725,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8469,7 +8738,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -8508,7 +8777,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8520,7 +8789,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8533,7 +8802,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 type ListJobsRequest struct {
@@ -8546,7 +8815,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8558,7 +8827,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8571,7 +8840,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -8598,7 +8867,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8610,7 +8879,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8623,7 +8892,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -8653,7 +8922,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8665,7 +8934,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8678,7 +8947,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -8729,7 +8998,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8741,7 +9010,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8754,7 +9023,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -8787,7 +9056,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8799,7 +9068,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8812,7 +9081,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -8830,7 +9099,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8842,7 +9111,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8855,7 +9124,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 type DeleteReleaseRequest struct {
@@ -8868,7 +9137,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8880,7 +9149,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8893,7 +9162,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -8918,7 +9187,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8930,7 +9199,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8943,7 +9212,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 type PushRequest struct {
@@ -8961,7 +9230,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8973,7 +9242,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8986,7 +9255,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -9072,7 +9341,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9084,7 +9353,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9097,7 +9366,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -9125,7 +9394,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9137,7 +9406,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9150,7 +9419,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -9184,7 +9453,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9196,7 +9465,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9209,7 +9478,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -9236,7 +9505,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9248,7 +9517,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9261,7 +9530,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -9293,14 +9562,17 @@ type SubmitJobRequest struct {
 	// With update, lets the terms of a masked job allow statistics to be collected again.
 	RenewStatistics bool `protobuf:"varint,81,opt,name=renew_statistics,json=renewStatistics,proto3" json:"renew_statistics,omitempty"`
 	// With update, allows the new schema to drop columns or values, or to narrow ranges.
-	Narrow        bool `protobuf:"varint,82,opt,name=narrow,proto3" json:"narrow,omitempty"`
+	Narrow bool `protobuf:"varint,82,opt,name=narrow,proto3" json:"narrow,omitempty"`
+	// Shown with the job's releases. It is not part of the specification or the job terms, and is
+	// dropped for a masked or private job.
+	Backtest      *Backtest `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9312,7 +9584,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9325,7 +9597,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -9377,6 +9649,13 @@ func (x *SubmitJobRequest) GetNarrow() bool {
 	return false
 }
 
+func (x *SubmitJobRequest) GetBacktest() *Backtest {
+	if x != nil {
+		return x.Backtest
+	}
+	return nil
+}
+
 type SubmitJobReply struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -9390,7 +9669,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9402,7 +9681,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9415,7 +9694,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -9456,7 +9735,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9468,7 +9747,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9481,7 +9760,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -9536,7 +9815,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9548,7 +9827,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9561,7 +9840,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *JobChange) GetKey() string {
@@ -9592,7 +9871,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9604,7 +9883,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9617,7 +9896,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -9700,6 +9979,7 @@ type JobStatus struct {
 	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"` // set only by GetJob, and only for operators
 	Usage           *Usage            `protobuf:"bytes,140,opt,name=usage,proto3" json:"usage,omitempty"`                                            // usage of the current or last run; absent if it was not measured
 	TotalUsage      *Usage            `protobuf:"bytes,141,opt,name=total_usage,json=totalUsage,proto3" json:"total_usage,omitempty"`                // usage of all measured runs; absent unless there are several
+	Standing        *Standing         `protobuf:"bytes,190,opt,name=standing,proto3" json:"standing,omitempty"`                                      // of the release that variants describes
 	Cause           *Reason           `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -9707,7 +9987,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9719,7 +9999,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9732,7 +10012,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *JobStatus) GetName() string {
@@ -10008,6 +10288,13 @@ func (x *JobStatus) GetTotalUsage() *Usage {
 	return nil
 }
 
+func (x *JobStatus) GetStanding() *Standing {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
+}
+
 func (x *JobStatus) GetCause() *Reason {
 	if x != nil {
 		return x.Cause
@@ -10027,7 +10314,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10039,7 +10326,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10052,7 +10339,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -10113,7 +10400,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10125,7 +10412,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10138,7 +10425,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -10281,7 +10568,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10293,7 +10580,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10306,7 +10593,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -10362,7 +10649,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10374,7 +10661,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10387,7 +10674,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -10464,7 +10751,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10476,7 +10763,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10489,7 +10776,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -10541,7 +10828,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10553,7 +10840,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10566,7 +10853,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -10687,7 +10974,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10699,7 +10986,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10712,7 +10999,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -10793,7 +11080,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10805,7 +11092,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10818,7 +11105,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 type PolicyRequest struct {
@@ -10829,7 +11116,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10841,7 +11128,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10854,7 +11141,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 type Policy struct {
@@ -10876,7 +11163,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10888,7 +11175,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10901,7 +11188,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -10962,7 +11249,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10974,7 +11261,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10987,7 +11274,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -11005,7 +11292,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11017,7 +11304,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11030,7 +11317,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 type ProposeRequest struct {
@@ -11042,7 +11329,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11054,7 +11341,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11067,7 +11354,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -11089,7 +11376,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11101,7 +11388,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11114,7 +11401,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -11164,7 +11451,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11176,7 +11463,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11189,7 +11476,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -11273,7 +11560,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11285,7 +11572,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11298,7 +11585,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -11380,7 +11667,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11392,7 +11679,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11405,7 +11692,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -11559,7 +11846,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11571,7 +11858,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11584,7 +11871,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -11639,7 +11926,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11651,7 +11938,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11664,7 +11951,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Sighting) GetNode() string {
@@ -11804,7 +12091,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11816,7 +12103,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11829,7 +12116,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -11863,7 +12150,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11875,7 +12162,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11888,7 +12175,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -11915,7 +12202,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11927,7 +12214,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11940,7 +12227,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -11965,7 +12252,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11977,7 +12264,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11990,7 +12277,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 type CommittedReply struct {
@@ -12002,7 +12289,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12014,7 +12301,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12027,7 +12314,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -12097,7 +12384,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12109,7 +12396,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12122,7 +12409,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -12789,7 +13076,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12801,7 +13088,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12814,7 +13101,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -12834,7 +13121,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12846,7 +13133,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12859,7 +13146,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -12891,7 +13178,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12903,7 +13190,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12916,7 +13203,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Act) GetName() string {
@@ -12964,7 +13251,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12976,7 +13263,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12989,7 +13276,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -13012,7 +13299,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13024,7 +13311,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13037,7 +13324,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -13086,7 +13373,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13098,7 +13385,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13111,7 +13398,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -13144,7 +13431,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13156,7 +13443,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13169,7 +13456,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -13193,7 +13480,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13205,7 +13492,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13218,7 +13505,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *CreateToken) GetId() string {
@@ -13276,7 +13563,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13288,7 +13575,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13301,7 +13588,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -13350,16 +13637,17 @@ type SubmitJob struct {
 	// If true, spec replaces the settings of the recurring job with the same name, from its next run.
 	Update bool `protobuf:"varint,80,opt,name=update,proto3" json:"update,omitempty"`
 	// True if the terms of a masked or private job allow statistics to be collected again.
-	Renews        bool   `protobuf:"varint,81,opt,name=renews,proto3" json:"renews,omitempty"`
-	Reshapes      bool   `protobuf:"varint,82,opt,name=reshapes,proto3" json:"reshapes,omitempty"` // with update, true if the job's existing models are incompatible with spec
-	Terms         []byte `protobuf:"bytes,83,opt,name=terms,proto3" json:"terms,omitempty"`        // with update, the digest of the job terms against which reshapes was computed
+	Renews        bool      `protobuf:"varint,81,opt,name=renews,proto3" json:"renews,omitempty"`
+	Reshapes      bool      `protobuf:"varint,82,opt,name=reshapes,proto3" json:"reshapes,omitempty"` // with update, true if the job's existing models are incompatible with spec
+	Terms         []byte    `protobuf:"bytes,83,opt,name=terms,proto3" json:"terms,omitempty"`        // with update, the digest of the job terms against which reshapes was computed
+	Backtest      *Backtest `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"` // see SubmitJobRequest.backtest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13371,7 +13659,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13384,7 +13672,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -13457,6 +13745,13 @@ func (x *SubmitJob) GetTerms() []byte {
 	return nil
 }
 
+func (x *SubmitJob) GetBacktest() *Backtest {
+	if x != nil {
+		return x.Backtest
+	}
+	return nil
+}
+
 // Reads describes the data that a job reads on nodes, as part of the job terms. It is empty for a
 // job without a schema.
 type Reads struct {
@@ -13473,7 +13768,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13485,7 +13780,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13498,7 +13793,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Reads) GetTable() string {
@@ -13549,7 +13844,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13561,7 +13856,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13574,7 +13869,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -13616,15 +13911,16 @@ type OpenRound struct {
 	TimeMs        int64      `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock; 0 in older logs
 	Adopt         *FixGroups `protobuf:"bytes,20,opt,name=adopt,proto3" json:"adopt,omitempty"`                  // in masked jobs, the groups that were prepared during the previous round
 	// In masked jobs, true if the job sums its metrics over fixed sets from this round on.
-	Sets          bool     `protobuf:"varint,21,opt,name=sets,proto3" json:"sets,omitempty"`
-	Reviewed      []uint32 `protobuf:"varint,80,rep,packed,name=reviewed,proto3" json:"reviewed,omitempty"` // see Task.reviewed
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Sets           bool     `protobuf:"varint,21,opt,name=sets,proto3" json:"sets,omitempty"`
+	Reviewed       []uint32 `protobuf:"varint,80,rep,packed,name=reviewed,proto3" json:"reviewed,omitempty"`                             // see Task.reviewed
+	BaselineCounts bool     `protobuf:"varint,190,opt,name=baseline_counts,json=baselineCounts,proto3" json:"baseline_counts,omitempty"` // see Task.baseline_counts
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13636,7 +13932,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13649,7 +13945,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -13750,6 +14046,13 @@ func (x *OpenRound) GetReviewed() []uint32 {
 	return nil
 }
 
+func (x *OpenRound) GetBaselineCounts() bool {
+	if x != nil {
+		return x.BaselineCounts
+	}
+	return false
+}
+
 // FixGroups ends STEP_KEYS of a masked round and assigns the nodes to groups.
 type FixGroups struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -13766,7 +14069,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13778,7 +14081,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13791,7 +14094,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -13848,7 +14151,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13860,7 +14163,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13873,7 +14176,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Share) GetNode() string {
@@ -13904,7 +14207,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13916,7 +14219,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13929,7 +14232,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -13980,7 +14283,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13992,7 +14295,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14005,7 +14308,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -14050,7 +14353,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14062,7 +14365,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14075,7 +14378,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -14121,7 +14424,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14133,7 +14436,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14146,7 +14449,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -14209,7 +14512,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14221,7 +14524,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14234,7 +14537,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Accepted) GetNode() string {
@@ -14271,7 +14574,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14283,7 +14586,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14296,7 +14599,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -14340,7 +14643,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14352,7 +14655,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14365,7 +14668,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -14433,7 +14736,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14445,7 +14748,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14458,7 +14761,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -14573,7 +14876,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14585,7 +14888,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14598,7 +14901,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -14654,7 +14957,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14666,7 +14969,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14679,7 +14982,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -14765,7 +15068,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14777,7 +15080,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14790,7 +15093,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -14869,7 +15172,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14881,7 +15184,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14894,7 +15197,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -14941,7 +15244,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14953,7 +15256,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14966,7 +15269,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -14985,7 +15288,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14997,7 +15300,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15010,7 +15313,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -15030,7 +15333,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15042,7 +15345,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15055,7 +15358,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -15081,7 +15384,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15093,7 +15396,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15106,7 +15409,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -15126,7 +15429,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15138,7 +15441,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15151,7 +15454,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -15171,7 +15474,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15183,7 +15486,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15196,7 +15499,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -15228,7 +15531,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15240,7 +15543,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15253,7 +15556,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -15317,7 +15620,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15329,7 +15632,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15342,7 +15645,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -15385,7 +15688,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15397,7 +15700,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15410,7 +15713,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -15439,7 +15742,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15451,7 +15754,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15464,7 +15767,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -15508,7 +15811,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15520,7 +15823,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15533,7 +15836,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -15613,7 +15916,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15625,7 +15928,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15638,7 +15941,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *EndJob) GetJob() string {
@@ -15704,7 +16007,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15716,7 +16019,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15729,7 +16032,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -15786,7 +16089,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15798,7 +16101,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15811,7 +16114,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -15846,7 +16149,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15858,7 +16161,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15871,7 +16174,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -15900,7 +16203,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15912,7 +16215,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15925,7 +16228,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -15963,7 +16266,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15975,7 +16278,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15988,7 +16291,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -16031,7 +16334,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16043,7 +16346,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16056,7 +16359,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -16086,7 +16389,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16098,7 +16401,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16111,7 +16414,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -16148,7 +16451,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16160,7 +16463,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16173,7 +16476,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RollBack) GetModel() string {
@@ -16217,7 +16520,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16229,7 +16532,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16242,7 +16545,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -16284,7 +16587,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16296,7 +16599,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16309,7 +16612,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -16337,7 +16640,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16349,7 +16652,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16362,7 +16665,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -16386,7 +16689,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16398,7 +16701,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16411,7 +16714,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -16442,7 +16745,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16454,7 +16757,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16467,7 +16770,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -16502,7 +16805,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16514,7 +16817,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16527,7 +16830,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -16555,7 +16858,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16567,7 +16870,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16580,7 +16883,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -16605,7 +16908,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16617,7 +16920,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16630,7 +16933,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 type ListOrdersRequest struct {
@@ -16643,7 +16946,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16655,7 +16958,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16668,7 +16971,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -16695,7 +16998,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16707,7 +17010,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16720,7 +17023,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -16750,7 +17053,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16762,7 +17065,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16775,7 +17078,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -16818,7 +17121,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16830,7 +17133,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16843,7 +17146,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -16888,7 +17191,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16900,7 +17203,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16913,7 +17216,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -16957,7 +17260,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16969,7 +17272,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16982,7 +17285,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -17016,7 +17319,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17028,7 +17331,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17041,7 +17344,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -17068,7 +17371,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17080,7 +17383,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17093,7 +17396,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -17119,7 +17422,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17131,7 +17434,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17144,7 +17447,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -17166,7 +17469,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17178,7 +17481,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17191,7 +17494,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -17211,7 +17514,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17223,7 +17526,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17236,7 +17539,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -17262,7 +17565,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17274,7 +17577,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17287,7 +17590,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -17330,7 +17633,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17342,7 +17645,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17355,7 +17658,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -17389,7 +17692,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17401,7 +17704,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17414,7 +17717,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -17481,7 +17784,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17493,7 +17796,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17506,7 +17809,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -17585,7 +17888,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17597,7 +17900,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17610,7 +17913,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -17660,7 +17963,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17672,7 +17975,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17685,7 +17988,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -17722,7 +18025,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17734,7 +18037,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17747,7 +18050,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -17791,7 +18094,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17803,7 +18106,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17816,7 +18119,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -17857,7 +18160,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17869,7 +18172,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17882,7 +18185,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *OddNode) GetNode() string {
@@ -17918,7 +18221,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17930,7 +18233,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17943,7 +18246,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -18000,7 +18303,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18012,7 +18315,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18025,7 +18328,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -18067,7 +18370,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18079,7 +18382,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18092,7 +18395,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -18166,7 +18469,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18178,7 +18481,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18191,7 +18494,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -18266,7 +18569,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18278,7 +18581,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18291,7 +18594,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -18337,7 +18640,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18349,7 +18652,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18362,7 +18665,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 type Overview struct {
@@ -18382,7 +18685,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18394,7 +18697,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18407,7 +18710,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *Overview) GetCluster() string {
@@ -18491,13 +18794,14 @@ type ModelOverview struct {
 	Curve       []*LivePoint `protobuf:"bytes,16,rep,name=curve,proto3" json:"curve,omitempty"`                                 // the live metric by day, oldest first
 	// Releases published during the days of the curve, oldest first.
 	Releases      []*ReleasePoint `protobuf:"bytes,17,rep,name=releases,proto3" json:"releases,omitempty"`
+	Standing      *Standing       `protobuf:"bytes,19,opt,name=standing,proto3" json:"standing,omitempty"` // absent if there is no release yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18509,7 +18813,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18522,7 +18826,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -18651,6 +18955,13 @@ func (x *ModelOverview) GetReleases() []*ReleasePoint {
 	return nil
 }
 
+func (x *ModelOverview) GetStanding() *Standing {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
+}
+
 type LivePoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Day           uint32                 `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"` // UTC day, counted from 1970
@@ -18663,7 +18974,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18675,7 +18986,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18688,7 +18999,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -18730,7 +19041,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18742,7 +19053,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18755,7 +19066,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -18796,7 +19107,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18808,7 +19119,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18821,7 +19132,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *Concern) GetKind() string {
@@ -19125,7 +19436,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xf6\x06\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\x9f\a\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -19162,7 +19473,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05began\x18R \x01(\x04R\x05began\x12\x1a\n" +
 	"\breviewed\x18S \x03(\rR\breviewed\x12%\n" +
 	"\x0eagainst_served\x18T \x01(\bR\ragainstServed\x12\x14\n" +
-	"\x05terms\x18U \x01(\fR\x05terms\"\xc2\x01\n" +
+	"\x05terms\x18U \x01(\fR\x05terms\x12'\n" +
+	"\x0fbaseline_counts\x18V \x01(\bR\x0ebaselineCounts\"\xc2\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
@@ -19317,7 +19629,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05fleet\x18\x03 \x01(\bR\x05fleet\x12\x1c\n" +
 	"\talgorithm\x18\x04 \x01(\bR\talgorithm\x12.\n" +
-	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\xd7\x05\n" +
+	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\x88\x06\n" +
 	"\aRelease\x12,\n" +
 	"\x04head\x18P \x01(\v2\x18.choir.v1.ProveHeadReplyR\x04head\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
@@ -19342,7 +19654,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12\x1f\n" +
 	"\vwindow_days\x18e \x01(\rR\n" +
 	"windowDays\x12%\n" +
-	"\x0ereplaces_plain\x18f \x01(\bR\rreplacesPlain\"\xac\x01\n" +
+	"\x0ereplaces_plain\x18f \x01(\bR\rreplacesPlain\x12/\n" +
+	"\bstanding\x18\xbe\x01 \x01(\v2\x12.choir.v1.StandingR\bstanding\"\xac\x01\n" +
 	"\x06Canary\x12\x18\n" +
 	"\apercent\x18\x01 \x01(\rR\apercent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12&\n" +
@@ -19368,7 +19681,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"evaluation\x18\x06 \x01(\v2\x17.choir.v1.EvaluationSumR\n" +
 	"evaluation\x12\x17\n" +
-	"\amade_up\x18\a \x01(\bR\x06madeUp\"\xa4\x03\n" +
+	"\amade_up\x18\a \x01(\bR\x06madeUp\"\xdc\x03\n" +
 	"\rEvaluationSum\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\x03R\bexamples\x12\x18\n" +
@@ -19383,7 +19696,28 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	" \x03(\v2\x10.choir.v1.FigureR\afigures\x12,\n" +
 	"\breported\x18\v \x03(\v2\x10.choir.v1.FigureR\breported\x12$\n" +
 	"\x0emean_ratio_ppm\x18n \x01(\rR\fmeanRatioPpm\x12\"\n" +
-	"\fdistance_ppm\x18\x8c\x01 \x01(\rR\vdistancePpm\"f\n" +
+	"\fdistance_ppm\x18\x8c\x01 \x01(\rR\vdistancePpm\x126\n" +
+	"\bbaseline\x18\xbe\x01 \x01(\v2\x19.choir.v1.BaselineMetricsR\bbaseline\"v\n" +
+	"\x0fBaselineMetrics\x12\x16\n" +
+	"\x06metric\x18\x01 \x01(\x03R\x06metric\x12\x12\n" +
+	"\x04loss\x18\x02 \x01(\x03R\x04loss\x12\x16\n" +
+	"\x06groups\x18\x03 \x01(\x03R\x06groups\x12\x1f\n" +
+	"\vrare_groups\x18\x04 \x01(\x03R\n" +
+	"rareGroups\"\x8d\x02\n" +
+	"\bStanding\x12(\n" +
+	"\x06metric\x18\x01 \x01(\v2\x10.choir.v1.FigureR\x06metric\x12,\n" +
+	"\bbaseline\x18\x02 \x01(\v2\x10.choir.v1.FigureR\bbaseline\x12!\n" +
+	"\frandom_split\x18\x03 \x01(\bR\vrandomSplit\x12\x16\n" +
+	"\x06public\x18\x04 \x01(\bR\x06public\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12&\n" +
+	"\x05cause\x18\x06 \x01(\v2\x10.choir.v1.ReasonR\x05cause\x12.\n" +
+	"\bbacktest\x18\a \x01(\v2\x12.choir.v1.BacktestR\bbacktest\"|\n" +
+	"\bBacktest\x12\x16\n" +
+	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x1a\n" +
+	"\bbaseline\x18\x03 \x01(\x03R\bbaseline\x12\x12\n" +
+	"\x04rows\x18\x04 \x01(\x03R\x04rows\x12\x12\n" +
+	"\x04from\x18\x05 \x01(\tR\x04from\"f\n" +
 	"\x06Figure\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x1e\n" +
@@ -19628,7 +19962,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x82\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb3\x02\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -19638,7 +19972,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\ffit_duration\x18\x04 \x01(\bR\vfitDuration\x12)\n" +
 	"\x06update\x18P \x01(\v2\x11.choir.v1.JobSpecR\x06update\x12)\n" +
 	"\x10renew_statistics\x18Q \x01(\bR\x0frenewStatistics\x12\x16\n" +
-	"\x06narrow\x18R \x01(\bR\x06narrow\"m\n" +
+	"\x06narrow\x18R \x01(\bR\x06narrow\x12/\n" +
+	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\"m\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
@@ -19657,7 +19992,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\x9f\v\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xd0\v\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -19706,7 +20041,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\x12&\n" +
 	"\x05usage\x18\x8c\x01 \x01(\v2\x0f.choir.v1.UsageR\x05usage\x121\n" +
 	"\vtotal_usage\x18\x8d\x01 \x01(\v2\x0f.choir.v1.UsageR\n" +
-	"totalUsage\x12'\n" +
+	"totalUsage\x12/\n" +
+	"\bstanding\x18\xbe\x01 \x01(\v2\x12.choir.v1.StandingR\bstanding\x12'\n" +
 	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
@@ -20003,7 +20339,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xbe\x02\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xef\x02\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
@@ -20014,7 +20350,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06update\x18P \x01(\bR\x06update\x12\x16\n" +
 	"\x06renews\x18Q \x01(\bR\x06renews\x12\x1a\n" +
 	"\breshapes\x18R \x01(\bR\breshapes\x12\x14\n" +
-	"\x05terms\x18S \x01(\fR\x05terms\"\x8d\x01\n" +
+	"\x05terms\x18S \x01(\fR\x05terms\x12/\n" +
+	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\"\x8d\x01\n" +
 	"\x05Reads\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12!\n" +
@@ -20024,7 +20361,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
-	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xa8\x03\n" +
+	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xd2\x03\n" +
 	"\tOpenRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -20043,7 +20380,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\atime_ms\x18\v \x01(\x03R\x06timeMs\x12)\n" +
 	"\x05adopt\x18\x14 \x01(\v2\x13.choir.v1.FixGroupsR\x05adopt\x12\x12\n" +
 	"\x04sets\x18\x15 \x01(\bR\x04sets\x12\x1a\n" +
-	"\breviewed\x18P \x03(\rR\breviewed\"\xb6\x01\n" +
+	"\breviewed\x18P \x03(\rR\breviewed\x12(\n" +
+	"\x0fbaseline_counts\x18\xbe\x01 \x01(\bR\x0ebaselineCounts\"\xb6\x01\n" +
 	"\tFixGroups\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -20413,7 +20751,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\apresent\x18\x06 \x01(\rR\apresent\x12\x18\n" +
 	"\aresting\x18\a \x01(\rR\aresting\x12\x1f\n" +
 	"\vblind_spots\x18\b \x03(\tR\n" +
-	"blindSpots\"\xbb\x04\n" +
+	"blindSpots\"\xeb\x04\n" +
 	"\rModelOverview\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1f\n" +
@@ -20435,7 +20773,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aserving\x18\x0e \x01(\rR\aserving\x12\x10\n" +
 	"\x03due\x18\x0f \x01(\rR\x03due\x12)\n" +
 	"\x05curve\x18\x10 \x03(\v2\x13.choir.v1.LivePointR\x05curve\x122\n" +
-	"\breleases\x18\x11 \x03(\v2\x16.choir.v1.ReleasePointR\breleases\"]\n" +
+	"\breleases\x18\x11 \x03(\v2\x16.choir.v1.ReleasePointR\breleases\x12.\n" +
+	"\bstanding\x18\x13 \x01(\v2\x12.choir.v1.StandingR\bstanding\"]\n" +
 	"\tLivePoint\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value\x12\x12\n" +
@@ -20579,7 +20918,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 244)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 247)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -20651,183 +20990,186 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*ServingSum)(nil),                // 67: choir.v1.ServingSum
 	(*Variant)(nil),                   // 68: choir.v1.Variant
 	(*EvaluationSum)(nil),             // 69: choir.v1.EvaluationSum
-	(*Figure)(nil),                    // 70: choir.v1.Figure
-	(*Measurement)(nil),               // 71: choir.v1.Measurement
-	(*TrafficReading)(nil),            // 72: choir.v1.TrafficReading
-	(*StepTime)(nil),                  // 73: choir.v1.StepTime
-	(*Straggler)(nil),                 // 74: choir.v1.Straggler
-	(*RoundTime)(nil),                 // 75: choir.v1.RoundTime
-	(*Usage)(nil),                     // 76: choir.v1.Usage
-	(*CreateTokenRequest)(nil),        // 77: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 78: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 79: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 80: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 81: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 82: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 83: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 84: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 85: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 86: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 87: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 88: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 89: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 90: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 91: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 92: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 93: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 94: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 95: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 96: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 97: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 98: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 99: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 100: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 101: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 102: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 103: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 104: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 105: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 106: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 107: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 108: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 109: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 110: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 111: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 112: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 113: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 114: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 115: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 116: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 117: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 118: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 119: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 120: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 121: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 122: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 123: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 124: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 125: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 126: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 127: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 128: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 129: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 130: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 131: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 132: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 133: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 134: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 135: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 136: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 137: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 138: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 139: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 140: choir.v1.Policy
-	(*DecideRequest)(nil),             // 141: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 142: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 143: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 144: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 145: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 146: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 147: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 148: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 149: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 150: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 151: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 152: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 153: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 154: choir.v1.CommittedReply
-	(*Command)(nil),                   // 155: choir.v1.Command
-	(*Weights)(nil),                   // 156: choir.v1.Weights
-	(*FileWeights)(nil),               // 157: choir.v1.FileWeights
-	(*Act)(nil),                       // 158: choir.v1.Act
-	(*RestoreCluster)(nil),            // 159: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 160: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 161: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 162: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 163: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 164: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 165: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 166: choir.v1.Reads
-	(*Prices)(nil),                    // 167: choir.v1.Prices
-	(*OpenRound)(nil),                 // 168: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 169: choir.v1.FixGroups
-	(*Share)(nil),                     // 170: choir.v1.Share
-	(*GroupTerms)(nil),                // 171: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 172: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 173: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 174: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 175: choir.v1.Accepted
-	(*CutRound)(nil),                  // 176: choir.v1.CutRound
-	(*Charge)(nil),                    // 177: choir.v1.Charge
-	(*CloseRound)(nil),                // 178: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 179: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 180: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 181: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 182: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 183: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 184: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 185: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 186: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 187: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 188: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 189: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 190: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 191: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 192: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 193: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 194: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 195: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 196: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 197: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 198: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 199: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 200: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 201: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 202: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 203: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 204: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 205: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 206: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 207: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 208: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 209: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 210: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 211: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 212: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 213: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 214: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 215: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 216: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 217: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 218: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 219: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 220: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 221: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 222: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 223: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 224: choir.v1.RunPlan
-	(*Review)(nil),                    // 225: choir.v1.Review
-	(*ModelReview)(nil),               // 226: choir.v1.ModelReview
-	(*Moments)(nil),                   // 227: choir.v1.Moments
-	(*ColumnReview)(nil),              // 228: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 229: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 230: choir.v1.OddNode
-	(*Condition)(nil),                 // 231: choir.v1.Condition
-	(*NodeCondition)(nil),             // 232: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 233: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 234: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 235: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 236: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 237: choir.v1.Overview
-	(*ModelOverview)(nil),             // 238: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 239: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 240: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 241: choir.v1.Concern
-	nil,                               // 242: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 243: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 244: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 245: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 246: choir.v1.CreateToken.LabelsEntry
+	(*BaselineMetrics)(nil),           // 70: choir.v1.BaselineMetrics
+	(*Standing)(nil),                  // 71: choir.v1.Standing
+	(*Backtest)(nil),                  // 72: choir.v1.Backtest
+	(*Figure)(nil),                    // 73: choir.v1.Figure
+	(*Measurement)(nil),               // 74: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 75: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 76: choir.v1.StepTime
+	(*Straggler)(nil),                 // 77: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 78: choir.v1.RoundTime
+	(*Usage)(nil),                     // 79: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 80: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 81: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 82: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 83: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 84: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 85: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 86: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 87: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 88: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 89: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 90: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 91: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 92: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 93: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 94: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 95: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 96: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 97: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 98: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 99: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 100: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 101: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 102: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 103: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 104: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 105: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 106: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 107: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 108: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 109: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 110: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 111: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 112: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 113: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 114: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 115: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 116: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 117: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 118: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 119: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 120: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 121: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 122: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 123: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 124: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 125: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 126: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 127: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 128: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 129: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 130: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 131: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 132: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 133: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 134: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 135: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 136: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 137: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 138: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 139: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 140: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 141: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 142: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 143: choir.v1.Policy
+	(*DecideRequest)(nil),             // 144: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 145: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 146: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 147: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 148: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 149: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 150: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 151: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 152: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 153: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 154: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 155: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 156: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 157: choir.v1.CommittedReply
+	(*Command)(nil),                   // 158: choir.v1.Command
+	(*Weights)(nil),                   // 159: choir.v1.Weights
+	(*FileWeights)(nil),               // 160: choir.v1.FileWeights
+	(*Act)(nil),                       // 161: choir.v1.Act
+	(*RestoreCluster)(nil),            // 162: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 163: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 164: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 165: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 166: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 167: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 168: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 169: choir.v1.Reads
+	(*Prices)(nil),                    // 170: choir.v1.Prices
+	(*OpenRound)(nil),                 // 171: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 172: choir.v1.FixGroups
+	(*Share)(nil),                     // 173: choir.v1.Share
+	(*GroupTerms)(nil),                // 174: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 175: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 176: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 177: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 178: choir.v1.Accepted
+	(*CutRound)(nil),                  // 179: choir.v1.CutRound
+	(*Charge)(nil),                    // 180: choir.v1.Charge
+	(*CloseRound)(nil),                // 181: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 182: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 183: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 184: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 185: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 186: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 187: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 188: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 189: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 190: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 191: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 192: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 193: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 194: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 195: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 196: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 197: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 198: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 199: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 200: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 201: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 202: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 203: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 204: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 205: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 206: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 207: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 208: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 209: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 210: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 211: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 212: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 213: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 214: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 215: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 216: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 217: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 218: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 219: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 220: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 221: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 222: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 223: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 224: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 225: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 226: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 227: choir.v1.RunPlan
+	(*Review)(nil),                    // 228: choir.v1.Review
+	(*ModelReview)(nil),               // 229: choir.v1.ModelReview
+	(*Moments)(nil),                   // 230: choir.v1.Moments
+	(*ColumnReview)(nil),              // 231: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 232: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 233: choir.v1.OddNode
+	(*Condition)(nil),                 // 234: choir.v1.Condition
+	(*NodeCondition)(nil),             // 235: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 236: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 237: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 238: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 239: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 240: choir.v1.Overview
+	(*ModelOverview)(nil),             // 241: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 242: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 243: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 244: choir.v1.Concern
+	nil,                               // 245: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 246: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 247: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 248: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 249: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	51,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -20838,9 +21180,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	12,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	12,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	23,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	161, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	164, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	28,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	242, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	245, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	28,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	36,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	28,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -20848,11 +21190,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	31,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	33,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	231, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	234, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	28,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	32,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	229, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	232, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	34,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	34,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	34,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -20864,7 +21206,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	45,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	43,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	45,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	215, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	218, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
 	39,  // 35: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	42,  // 36: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	28,  // 37: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
@@ -20874,8 +21216,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	27,  // 41: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	26,  // 42: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	28,  // 43: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	223, // 44: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	223, // 45: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	226, // 44: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	226, // 45: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	28,  // 46: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 47: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 48: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -20896,315 +21238,325 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	68,  // 63: choir.v1.Release.variants:type_name -> choir.v1.Variant
 	26,  // 64: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	66,  // 65: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	89,  // 66: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	223, // 67: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	223, // 68: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	67,  // 69: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	67,  // 70: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	69,  // 71: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	70,  // 72: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	70,  // 73: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	72,  // 74: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	73,  // 75: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	74,  // 76: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
-	2,   // 77: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	73,  // 78: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	74,  // 79: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	243, // 80: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	81,  // 81: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	244, // 82: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	86,  // 83: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	245, // 84: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	90,  // 85: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	31,  // 86: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	88,  // 87: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	87,  // 88: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	34,  // 89: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	88,  // 90: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	34,  // 91: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	97,  // 92: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	104, // 93: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	196, // 94: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	105, // 95: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	196, // 96: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	196, // 97: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	130, // 98: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	125, // 99: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	62,  // 100: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	65,  // 101: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	51,  // 102: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	51,  // 103: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	127, // 104: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	128, // 105: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	132, // 106: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	150, // 107: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	68,  // 108: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	131, // 109: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	224, // 110: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	225, // 111: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	230, // 112: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	51,  // 113: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	127, // 114: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	37,  // 115: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	76,  // 116: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	76,  // 117: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	34,  // 118: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	30,  // 119: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 120: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	69,  // 121: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	133, // 122: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	75,  // 123: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 124: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	134, // 125: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	170, // 126: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	137, // 127: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	28,  // 128: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	45,  // 129: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	28,  // 130: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 131: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	150, // 132: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	150, // 133: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	149, // 134: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	148, // 135: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	146, // 136: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	232, // 137: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	37,  // 138: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	72,  // 139: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	34,  // 140: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	33,  // 141: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	30,  // 142: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	31,  // 143: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	34,  // 144: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	34,  // 145: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	26,  // 146: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	160, // 147: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	162, // 148: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	163, // 149: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	164, // 150: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	165, // 151: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	168, // 152: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	174, // 153: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	176, // 154: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	177, // 155: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	178, // 156: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	180, // 157: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	181, // 158: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	182, // 159: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	194, // 160: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	183, // 161: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	184, // 162: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	188, // 163: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	189, // 164: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	190, // 165: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	191, // 166: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	193, // 167: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	195, // 168: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	197, // 169: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	199, // 170: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	206, // 171: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	200, // 172: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	201, // 173: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	159, // 174: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	202, // 175: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	203, // 176: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	204, // 177: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	205, // 178: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	15,  // 179: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	192, // 180: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	169, // 181: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	173, // 182: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	207, // 183: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	208, // 184: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	185, // 185: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	198, // 186: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	156, // 187: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	158, // 188: choir.v1.Command.act:type_name -> choir.v1.Act
-	156, // 189: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	71,  // 190: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	157, // 191: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	161, // 192: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	27,  // 193: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	246, // 194: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	51,  // 195: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	167, // 196: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	222, // 197: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	166, // 198: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	28,  // 199: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 200: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	169, // 201: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	28,  // 202: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	171, // 203: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	170, // 204: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	28,  // 205: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	28,  // 206: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	175, // 207: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	28,  // 208: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	28,  // 209: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	28,  // 210: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	69,  // 211: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	179, // 212: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	172, // 213: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	225, // 214: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	28,  // 215: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	34,  // 216: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	28,  // 217: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	68,  // 218: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	69,  // 219: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	28,  // 220: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	222, // 221: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	224, // 222: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	34,  // 223: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	196, // 224: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	196, // 225: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	213, // 226: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	214, // 227: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	19,  // 228: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	218, // 229: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	215, // 230: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	223, // 231: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	223, // 232: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	226, // 233: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	228, // 234: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	227, // 235: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	227, // 236: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	229, // 237: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	233, // 238: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	234, // 239: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	235, // 240: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	238, // 241: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	241, // 242: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	70,  // 243: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	70,  // 244: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	239, // 245: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	240, // 246: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	70,  // 247: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	16,  // 248: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	18,  // 249: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	24,  // 250: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	19,  // 251: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	29,  // 252: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	54,  // 253: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	57,  // 254: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	61,  // 255: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	64,  // 256: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	47,  // 257: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	77,  // 258: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	79,  // 259: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	82,  // 260: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	84,  // 261: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	91,  // 262: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	93,  // 263: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	95,  // 264: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	98,  // 265: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	102, // 266: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	106, // 267: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	108, // 268: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	110, // 269: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	100, // 270: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	112, // 271: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	114, // 272: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	123, // 273: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	125, // 274: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	129, // 275: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	129, // 276: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	64,  // 277: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	61,  // 278: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	135, // 279: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	138, // 280: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	116, // 281: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	118, // 282: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	219, // 283: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	122, // 284: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	121, // 285: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	120, // 286: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	62,  // 287: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	139, // 288: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	141, // 289: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	209, // 290: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	211, // 291: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	216, // 292: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 293: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 294: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 295: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	186, // 296: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	220, // 297: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	21,  // 298: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	13,  // 299: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	40,  // 300: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	143, // 301: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	62,  // 302: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	61,  // 303: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	145, // 304: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	151, // 305: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	153, // 306: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	49,  // 307: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	236, // 308: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	17,  // 309: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	17,  // 310: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	25,  // 311: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	20,  // 312: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	38,  // 313: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	56,  // 314: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	58,  // 315: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	62,  // 316: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	65,  // 317: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	48,  // 318: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	78,  // 319: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	80,  // 320: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	83,  // 321: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	85,  // 322: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	92,  // 323: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	94,  // 324: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	96,  // 325: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	99,  // 326: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	103, // 327: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	107, // 328: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	109, // 329: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	111, // 330: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	101, // 331: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	113, // 332: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	115, // 333: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	124, // 334: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	126, // 335: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	130, // 336: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	130, // 337: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	65,  // 338: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	62,  // 339: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	136, // 340: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	62,  // 341: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	117, // 342: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	119, // 343: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	62,  // 344: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	65,  // 345: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	65,  // 346: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	126, // 347: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 348: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	140, // 349: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	142, // 350: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	210, // 351: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	212, // 352: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	217, // 353: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 354: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 355: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 356: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	187, // 357: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	221, // 358: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	22,  // 359: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	14,  // 360: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	41,  // 361: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	144, // 362: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	63,  // 363: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	62,  // 364: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	147, // 365: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	152, // 366: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	154, // 367: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	50,  // 368: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	237, // 369: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	309, // [309:370] is the sub-list for method output_type
-	248, // [248:309] is the sub-list for method input_type
-	248, // [248:248] is the sub-list for extension type_name
-	248, // [248:248] is the sub-list for extension extendee
-	0,   // [0:248] is the sub-list for field type_name
+	92,  // 66: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	226, // 67: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	226, // 68: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	71,  // 69: choir.v1.Release.standing:type_name -> choir.v1.Standing
+	67,  // 70: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	67,  // 71: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	69,  // 72: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	73,  // 73: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	73,  // 74: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	70,  // 75: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
+	73,  // 76: choir.v1.Standing.metric:type_name -> choir.v1.Figure
+	73,  // 77: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
+	34,  // 78: choir.v1.Standing.cause:type_name -> choir.v1.Reason
+	72,  // 79: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
+	75,  // 80: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	76,  // 81: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	77,  // 82: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 83: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	76,  // 84: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	77,  // 85: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	246, // 86: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	84,  // 87: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	247, // 88: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	89,  // 89: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	248, // 90: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	93,  // 91: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	31,  // 92: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	91,  // 93: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	90,  // 94: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	34,  // 95: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	91,  // 96: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	34,  // 97: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	100, // 98: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	107, // 99: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	199, // 100: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	108, // 101: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	199, // 102: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	199, // 103: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	133, // 104: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	128, // 105: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	62,  // 106: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	65,  // 107: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	51,  // 108: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	51,  // 109: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	72,  // 110: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	130, // 111: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	131, // 112: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	135, // 113: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	153, // 114: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	68,  // 115: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	134, // 116: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	227, // 117: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	228, // 118: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	233, // 119: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	51,  // 120: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	130, // 121: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	37,  // 122: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	79,  // 123: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	79,  // 124: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	71,  // 125: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	34,  // 126: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	30,  // 127: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 128: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	69,  // 129: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	136, // 130: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	78,  // 131: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 132: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	137, // 133: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	173, // 134: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	140, // 135: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	28,  // 136: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	45,  // 137: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	28,  // 138: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 139: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	153, // 140: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	153, // 141: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	152, // 142: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	151, // 143: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	149, // 144: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	235, // 145: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	37,  // 146: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	75,  // 147: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	34,  // 148: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	33,  // 149: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	30,  // 150: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	31,  // 151: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	34,  // 152: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	34,  // 153: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	26,  // 154: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	163, // 155: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	165, // 156: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	166, // 157: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	167, // 158: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	168, // 159: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	171, // 160: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	177, // 161: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	179, // 162: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	180, // 163: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	181, // 164: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	183, // 165: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	184, // 166: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	185, // 167: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	197, // 168: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	186, // 169: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	187, // 170: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	191, // 171: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	192, // 172: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	193, // 173: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	194, // 174: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	196, // 175: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	198, // 176: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	200, // 177: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	202, // 178: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	209, // 179: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	203, // 180: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	204, // 181: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	162, // 182: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	205, // 183: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	206, // 184: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	207, // 185: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	208, // 186: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	15,  // 187: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	195, // 188: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	172, // 189: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	176, // 190: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	210, // 191: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	211, // 192: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	188, // 193: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	201, // 194: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	159, // 195: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	161, // 196: choir.v1.Command.act:type_name -> choir.v1.Act
+	159, // 197: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	74,  // 198: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	160, // 199: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	164, // 200: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	27,  // 201: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	249, // 202: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	51,  // 203: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	170, // 204: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	225, // 205: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	169, // 206: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	72,  // 207: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	28,  // 208: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 209: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	172, // 210: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	28,  // 211: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	174, // 212: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	173, // 213: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	28,  // 214: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	28,  // 215: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	178, // 216: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	28,  // 217: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	28,  // 218: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	28,  // 219: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	69,  // 220: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	182, // 221: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	175, // 222: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	228, // 223: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	28,  // 224: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	34,  // 225: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	28,  // 226: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	68,  // 227: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	69,  // 228: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	28,  // 229: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	225, // 230: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	227, // 231: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	34,  // 232: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	199, // 233: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	199, // 234: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	216, // 235: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	217, // 236: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	19,  // 237: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	221, // 238: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	218, // 239: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	226, // 240: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	226, // 241: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	229, // 242: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	231, // 243: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	230, // 244: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	230, // 245: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	232, // 246: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	236, // 247: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	237, // 248: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	238, // 249: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	241, // 250: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	244, // 251: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	73,  // 252: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	73,  // 253: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	242, // 254: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	243, // 255: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	71,  // 256: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	73,  // 257: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	16,  // 258: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	18,  // 259: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	24,  // 260: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	19,  // 261: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	29,  // 262: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	54,  // 263: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	57,  // 264: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	61,  // 265: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	64,  // 266: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	47,  // 267: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	80,  // 268: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	82,  // 269: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	85,  // 270: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	87,  // 271: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	94,  // 272: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	96,  // 273: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	98,  // 274: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	101, // 275: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	105, // 276: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	109, // 277: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	111, // 278: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	113, // 279: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	103, // 280: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	115, // 281: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	117, // 282: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	126, // 283: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	128, // 284: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	132, // 285: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	132, // 286: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	64,  // 287: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	61,  // 288: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	138, // 289: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	141, // 290: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	119, // 291: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	121, // 292: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	222, // 293: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	125, // 294: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	124, // 295: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	123, // 296: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	62,  // 297: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	142, // 298: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	144, // 299: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	212, // 300: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	214, // 301: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	219, // 302: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 303: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 304: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 305: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	189, // 306: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	223, // 307: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	21,  // 308: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	13,  // 309: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	40,  // 310: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	146, // 311: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	62,  // 312: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	61,  // 313: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	148, // 314: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	154, // 315: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	156, // 316: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	49,  // 317: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	239, // 318: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	17,  // 319: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	17,  // 320: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	25,  // 321: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	20,  // 322: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	38,  // 323: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	56,  // 324: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	58,  // 325: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	62,  // 326: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	65,  // 327: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	48,  // 328: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	81,  // 329: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	83,  // 330: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	86,  // 331: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	88,  // 332: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	95,  // 333: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	97,  // 334: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	99,  // 335: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	102, // 336: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	106, // 337: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	110, // 338: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	112, // 339: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	114, // 340: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	104, // 341: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	116, // 342: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	118, // 343: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	127, // 344: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	129, // 345: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	133, // 346: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	133, // 347: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	65,  // 348: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	62,  // 349: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	139, // 350: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	62,  // 351: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	120, // 352: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	122, // 353: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	62,  // 354: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	65,  // 355: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	65,  // 356: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	129, // 357: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 358: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	143, // 359: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	145, // 360: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	213, // 361: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	215, // 362: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	220, // 363: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 364: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 365: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 366: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	190, // 367: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	224, // 368: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	22,  // 369: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	14,  // 370: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	41,  // 371: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	147, // 372: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	63,  // 373: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	62,  // 374: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	150, // 375: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	155, // 376: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	157, // 377: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	50,  // 378: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	240, // 379: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	319, // [319:380] is the sub-list for method output_type
+	258, // [258:319] is the sub-list for method input_type
+	258, // [258:258] is the sub-list for extension type_name
+	258, // [258:258] is the sub-list for extension extendee
+	0,   // [0:258] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -21227,13 +21579,13 @@ func file_choir_v1_choir_proto_init() {
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[117].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[120].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[152].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[155].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -21282,7 +21634,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   244,
+			NumMessages:   247,
 			NumExtensions: 0,
 			NumServices:   19,
 		},

@@ -176,6 +176,13 @@ func newSubmission(
 	if err := s.checkWindow(); err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
+	if s.Backtest, err = j.Backtest.Message(); err != nil {
+		return nil, yamlfile.Locate(path, err)
+	}
+	// The backtest was computed from the rows without noise or masks.
+	if jobspec.Declare(s.Spec).Guarded() {
+		s.Backtest = nil
+	}
 	if j.Rounds > s.Spec.Rounds {
 		fmt.Fprintf(stderr, "%s: with %s, the job runs %d round instead of %d\n", path,
 			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
