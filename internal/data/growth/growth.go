@@ -108,6 +108,10 @@ func (g *Growth) Set(row schemas.Row, column string, v any) error {
 			schemas.Quoted(column),
 			g.schema.Name)
 	}
+	v, err := schemas.InRow(g.schema, k, row, v)
+	if err != nil {
+		return err
+	}
 	defer g.commit()
 	return g.read(k, v, row[g.places[k]:g.places[k+1]])
 }

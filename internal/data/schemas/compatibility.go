@@ -12,8 +12,8 @@ import (
 
 // Covers reports whether s is a backward-compatible extension of the older schema. That is, s
 // accepts all values that the older schema accepts. It may add optional columns, key columns and
-// owner columns, but must otherwise be equal. The `Ignore` and `Grow` fields, aliases and time
-// zones are not compared.
+// owner columns, but must otherwise be equal. The `Ignore`, `Grow` and `LabelDelay` fields, aliases,
+// time zones, and the `Group` and `Inherit` settings are not compared.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
 		!slices.Equal(s.Image, older.Image) {
@@ -85,7 +85,7 @@ func (c *Column) Covers(older *Column) bool {
 		reflect.DeepEqual(essence(*c), essence(grown))
 }
 
-// same reports whether two columns are equal, ignoring Key, Aliases and Zone.
+// same reports whether two columns are equal, ignoring Key and what essence removes.
 func (c *Column) same(other *Column) bool {
 	a, b := essence(*c), essence(*other)
 	a.Key = b.Key
@@ -93,9 +93,10 @@ func (c *Column) same(other *Column) bool {
 }
 
 // essence returns the column without its categories and without the settings that only affect how
-// files are read.
+// files are read or how rows are split.
 func essence(c Column) Column {
 	c.Categories, c.Aliases, c.Zone = nil, nil, ""
+	c.Group, c.Inherit = false, false
 	return c
 }
 
@@ -166,15 +167,15 @@ func (s *Schema) After(older *Schema) *Schema {
 }
 
 // SameInputs reports whether a model for one schema also works with the other. The schemas may
-// differ only in key columns, owner columns, aliases, time zones, and the `Grow` and `Ignore`
-// fields.
+// differ only in key, group and owner columns, aliases, time zones, inheritance, and the `Grow`,
+// `Ignore` and `LabelDelay` fields.
 func SameInputs(a, b *Schema) bool {
 	own := func(s *Schema) *Schema {
 		s = s.WithoutKeys()
 		out := &Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Image: s.Image}
 		for _, c := range s.Columns {
-			c.Zone = ""
-			if !c.Owner {
+			c.Zone, c.Inherit = "", false
+			if !c.isIdentifier() {
 				out.Columns = append(out.Columns, c)
 			}
 		}

@@ -11,6 +11,16 @@ func Folded(word string) string {
 	return strings.ToLower(strings.ToUpper(strings.Join(strings.Fields(Composed(word)), " ")))
 }
 
+// narrow replaces full-width letters, digits and punctuation with their ASCII forms.
+func narrow(word string) string {
+	return strings.Map(func(r rune) rune {
+		if r >= '！' && r <= '～' {
+			return r - '！' + '!'
+		}
+		return r
+	}, word)
+}
+
 // Folds reports whether column c matches categories regardless of case and whitespace. Label
 // classes, keys and ids are always compared exactly.
 func Folds(s *Schema, c *Column) bool { return c.Kind == Category && !c.Key && c.Name != s.Label }

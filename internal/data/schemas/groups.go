@@ -59,6 +59,10 @@ func (c *Column) text(values []float64) string {
 		return c.Categories[int(x)]
 	case len(c.Categories) > 0:
 		return c.Categories[int(x)-1]
+	case c.isCondition():
+		return c.conditionText(x == 1)
+	case c.Since != "" && (x >= minDateNumber || x >= minSerialDate && c.Duration == "days"):
+		return strconv.FormatFloat(x, 'f', -1, 64) + " " + c.Duration // a bare number would be a date
 	case c.Kind == Boolean && x == 1:
 		return "TRUE"
 	case c.Kind == Boolean:

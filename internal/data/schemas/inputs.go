@@ -97,6 +97,7 @@ func (s *Schema) ReadInputs(
 	places := s.places()
 	rows, given := into.make(n, places[len(s.Columns)]), make([]bool, len(s.Columns))
 	image, byName := s.ImageInput(), s.indexIfWide()
+	var ends []endInput
 	for name, column := range inputs {
 		if name != "" && name == image {
 			if err := s.readImages(column, rows, given); err != nil {
@@ -121,6 +122,10 @@ func (s *Schema) ReadInputs(
 		if name == s.Label {
 			continue
 		}
+		if s.Columns[i].Since != "" {
+			ends = append(ends, endInput{i, *column})
+			continue
+		}
 		column, err := s.numbered(&s.Columns[i], column, unseen)
 		if err != nil {
 			return nil, err
@@ -128,14 +133,8 @@ func (s *Schema) ReadInputs(
 		if s.Grow && Folds(s, &s.Columns[i]) {
 			column = s.Columns[i].asListed(column)
 		}
-		for k := s.Columns[i].plain(column, rows, places[i]); k < min(n, column.Len()); k++ {
-			if err := s.Columns[i].fromValues(column, k, rows[k][places[i]:places[i+1]],
-				unseen); errors.Is(err, ErrDates) {
-				return nil, fmt.Errorf("row %d: input %s: %w; write the year first, as in 2026-03-14",
-					k+1, name, err)
-			} else if err != nil {
-				return nil, fmt.Errorf("row %d: input %s: %w", k+1, name, err)
-			}
+		if err := s.Columns[i].readValues(column, rows, places[i], unseen); err != nil {
+			return nil, err
 		}
 		zones := Zones{Hours: s.Columns[i].Zone}
 		for k := 0; s.Columns[i].Kind == Time && k < min(n, column.Len()); k++ {
@@ -159,7 +158,42 @@ func (s *Schema) ReadInputs(
 			}
 		}
 	}
+	for _, end := range ends {
+		c := &s.Columns[end.column]
+		values, err := s.elapsedValues(c, &end.values, rows)
+		if err == nil {
+			err = c.readValues(values, rows, places[end.column], unseen)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
 	return rows, nil
+}
+
+// endInput is the input for a column with Since. It is read last, because it needs the rows' times.
+type endInput struct {
+	column int
+	values Values
+}
+
+// readValues parses one input of a request, and writes it to each row at the offset `place`.
+func (c *Column) readValues(v *Values, rows []Row, place int, unseen Unseen) error {
+	end := place + c.values()
+	for k := c.plain(v, rows, place); k < min(len(rows), v.Len()); k++ {
+		if err := c.fromValues(v, k, rows[k][place:end], unseen); err != nil {
+			return inputError(k, c.Name, err)
+		}
+	}
+	return nil
+}
+
+// inputError adds the position to an error in row k of a request.
+func inputError(k int, name string, err error) error {
+	if errors.Is(err, ErrDates) {
+		err = fmt.Errorf("%w; write the year first, as in 2026-03-14", err)
+	}
+	return fmt.Errorf("row %d: input %s: %w", k+1, name, err)
 }
 
 // indexIfWide returns a map from column name to column index. It returns nil if the schema has so
@@ -198,7 +232,7 @@ func (c *Column) plain(v *Values, rows []Row, place int) int {
 			}
 			rows[k][place] = float64(i)
 		}
-	case c.Kind == Boolean && v.Booleans != nil:
+	case c.Kind == Boolean && v.Booleans != nil && c.OneOf == nil:
 		for k, x := range v.Booleans[:min(len(rows), len(v.Booleans))] {
 			if x {
 				rows[k][place] = 1

@@ -17,7 +17,7 @@ func (c *Column) fromDigits(n json.Number, into []float64) error {
 	if x, ok := jsonvalue.Number(string(n)).(float64); ok {
 		return c.fromFloat(x, into)
 	}
-	if c.named() || c.Kind == Category || c.Kind == Key {
+	if c.named() || c.Kind == Category || c.Kind == Key || c.isCondition() {
 		return c.read(string(n), into)
 	}
 	x, err := n.Float64()

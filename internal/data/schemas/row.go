@@ -198,7 +198,11 @@ func (s *Schema) WithLabel(r Row, v any) (Row, error) {
 	}
 	r = slices.Clone(r)
 	at := s.labelPlace()
-	if err := s.Columns[s.label()].fromInput(v, r[at:at+1]); err != nil {
+	v, err := InRow(s, s.label(), r, v)
+	if err == nil {
+		err = s.Columns[s.label()].fromInput(v, r[at:at+1])
+	}
+	if err != nil {
 		return nil, fmt.Errorf("label %s: %w", s.Label, err)
 	}
 	if err := s.Check(r); err != nil {
@@ -221,10 +225,10 @@ func (c *Column) fromInput(v any, into []float64) error {
 		if c.Kind != Boolean {
 			return fmt.Errorf("a boolean is not valid for a column of kind %s", c.Kind)
 		}
-		into[0] = 0
-		if x {
-			into[0] = 1
+		if c.OneOf != nil {
+			return c.read(strconv.FormatBool(x), into)
 		}
+		into[0] = oneIf(x)
 		return nil
 	case json.Number:
 		return c.fromDigits(x, into)
@@ -249,7 +253,7 @@ func (c *Column) fromFloat(x float64, into []float64) (err error) {
 }
 
 func (c *Column) fromNumber(x float64) (float64, error) {
-	if c.named() || c.Kind == Category {
+	if c.named() || c.Kind == Category || c.isCondition() {
 		name, err := nameOf(x)
 		if err != nil {
 			return 0, err

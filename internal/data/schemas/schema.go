@@ -636,6 +636,9 @@ func (c *Column) none(into []float64) error {
 
 // parse parses a field of a single-valued column. An empty field is a missing value.
 func (c *Column) parse(text string) (float64, error) {
+	if IsDerived(c) {
+		return c.parseDerived(text)
+	}
 	if text == "" {
 		return c.missing()
 	}

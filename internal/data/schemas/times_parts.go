@@ -89,5 +89,7 @@ func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error
 // and 2119. If such a number were mistaken for Unix seconds, it would be read as 1 January 1970.
 func dayNumber(text string) bool {
 	var x float64
-	return isNumber(text, &x) && x >= 20_000 && x < 80_000
+	return isNumber(text, &x) && x >= minSerialDate && x < 80_000
 }
+
+const minSerialDate = 20_000

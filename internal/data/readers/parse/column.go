@@ -30,7 +30,7 @@ func (p Parser) ReadTableColumn(
 		return err
 	}
 	for {
-		line, fields, err := f.table.Next()
+		line, fields, err := f.nextLine()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -85,9 +85,12 @@ func (p Parser) ReadJSONColumn(
 	}
 	names := schemas.NamesOf(s, column)
 	for {
-		line, err := f.NextRecord()
+		line, err := f.nextLine()
 		if errors.Is(err, io.EOF) {
 			return nil
+		}
+		if err != nil && !isFatal(err) && p.SkipBad > 0 {
+			continue
 		}
 		if err != nil {
 			return err

@@ -41,6 +41,9 @@ type tableReader struct {
 	part    partRead
 
 	filterField int // index of the field that Config.Filter tests
+
+	groupField      int   // index of the field with the row's group; set only if columns inherit
+	inheritedFields []int // index of the field for each element of inheritance.columns
 }
 
 func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*tableReader, error) {
@@ -72,6 +75,10 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 			}
 		}
 		return nil, fmt.Errorf("%s:%d: %w", name, t.Line, err)
+	}
+	if err := f.findInherited(); err != nil {
+		t.Close()
+		return nil, err
 	}
 	f.skipUnread()
 	f.sniff()
@@ -108,6 +115,9 @@ func (f *tableReader) readRow() (line int, row schemas.Row, err error) {
 		if err != nil {
 			break
 		}
+	}
+	if err == nil {
+		err = f.setEnds(row)
 	}
 	if err = f.badRow(line, err); err != nil {
 		f.table.discardRow()

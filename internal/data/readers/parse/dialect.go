@@ -58,7 +58,7 @@ func (f *tableReader) sniff() {
 				continue
 			}
 			switch text, kind := strings.TrimSpace(row[i]), f.schema.Columns[k].Kind; {
-			case kind == schemas.Time:
+			case kind == schemas.Time, f.schema.Columns[k].Since != "":
 				fields.times.learn(text)
 			case fields.config.Earlier == nil:
 			case kind == schemas.Numeric && t.typed == nil:

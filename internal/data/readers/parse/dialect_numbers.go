@@ -130,7 +130,7 @@ func (f *tableReader) applyFormToTexts(rows *typedRows) {
 	}
 	for _, row := range rows.ahead {
 		for _, i := range numeric {
-			if i < len(row.fields) && !row.isNumber(i) {
+			if i < len(row.fields) && !row.isNumber(i) && f.schema.Columns[f.columns[i]].Since == "" {
 				first.addNumber(strings.TrimSpace(row.fields[i]))
 			}
 		}

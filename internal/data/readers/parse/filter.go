@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 )
 
 // ErrNoColumn is wrapped by the error returned when a file lacks a requested column, such as a
@@ -42,10 +43,13 @@ func (f *Filter) Digest(file string) string {
 func (f *tableReader) nextSelected() (line int, texts []string, err error) {
 	filter := f.fields.config.Filter
 	for {
-		line, texts, err = f.table.Next()
-		if err != nil || filter == nil ||
+		line, texts, err = f.nextLine()
+		if texts == nil || filter == nil ||
 			slices.Contains(filter.Values, fieldText(texts[f.filterField])) {
 			return line, texts, err
+		}
+		if isFatal(err) {
+			return line, nil, err
 		}
 		if at := slices.Index(f.columns, f.label); at >= 0 {
 			f.noteSkippedLabel(texts[at])
@@ -58,18 +62,24 @@ func (f *tableReader) nextSelected() (line int, texts []string, err error) {
 func (f *LineReader) nextSelected() ([]byte, error) {
 	filter := f.fields.config.Filter
 	for {
-		text, err := f.NextRecord()
-		if err != nil || filter == nil {
+		text, err := f.nextLine()
+		if text == nil || filter == nil {
 			return text, err
 		}
 		var object map[string]any
 		if json.Unmarshal(text, &object) != nil || slices.Contains(filter.Values,
 			memberText(object, schemas.NamesOf(f.schema, filter.Column))) {
-			return text, nil
+			return text, err
+		}
+		if isFatal(err) {
+			return nil, err
 		}
 		f.noteSkippedLabel(memberText(object, schemas.NamesOf(f.schema, f.schema.Label)))
 	}
 }
+
+// isFatal reports whether err rejects the whole file, rather than one row.
+func isFatal(err error) bool { return err != nil && !errors.As(err, new(*validate.BadRow)) }
 
 // noteSkippedLabel records whether a row that the filter skipped has the positive label
 // (Config.Positive). A file is rejected if none of its rows has that label. Skipped rows must count

@@ -57,7 +57,7 @@ func (f *LineReader) parseObject(line []byte, row schemas.Row) error {
 			f.absent = schemas.AppendWithParts(f.schema, f.absent, k)
 			f.checker.Absent(k)
 		}
-		if err := f.setText(row, k, ""); err != nil {
+		if err := f.setAbsent(row, k); err != nil {
 			return f.addAliasHint(err, k)
 		}
 	}
@@ -210,13 +210,13 @@ func (f *LineReader) unknownKey(name string) error {
 }
 
 // asText reports whether a JSON number must be parsed as text, like a CSV field. This is true in
-// time columns, in open category columns and in boolean labels. It is also true for a number that
-// is configured to mean a missing value.
+// columns of dates, in open category columns and in boolean labels. It is also true for a number
+// that is configured to mean a missing value.
 func (f *LineReader) asText(k int, x float64) bool {
 	c := &f.schema.Columns[k]
-	return c.Kind == schemas.Time || c.Open || k == f.label && c.Kind == schemas.Boolean ||
-		len(f.fields.missing) > 0 &&
-			slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))
+	return c.Kind == schemas.Time || c.Since != "" || c.Open ||
+		k == f.label && c.Kind == schemas.Boolean || len(f.fields.missing) > 0 &&
+		slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))
 }
 
 // jsonError converts a JSON decoding error to an error for the user. If err is nil, the error's

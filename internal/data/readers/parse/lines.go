@@ -53,16 +53,16 @@ func (f *LineReader) readRow(
 ) (int, schemas.Row, error) {
 	text, err := f.nextSelected()
 	if err != nil {
-		return 0, nil, err
+		return f.Line, nil, err
 	}
 	row := f.newRow()
-	if sc := f.fields.config.scoring; sc != nil {
-		sc.Cells = append(sc.Cells[:0], string(text))
-	}
 	if !utf8.Valid(text) {
 		err = errNotUTF8
 	} else {
 		err = parse(text, row)
+	}
+	if err == nil {
+		err = f.setEnds(row)
 	}
 	return f.Line, row, f.badRow(f.Line, err)
 }

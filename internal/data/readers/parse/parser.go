@@ -6,6 +6,7 @@
 //   - table.go splits CSV into a header and records. typed.go does the same for the cells that a
 //     Decoder returns, and json.go reads JSON objects.
 //   - csv_columns.go matches the header to the schema.
+//   - inherit.go fills empty cells from the first line of their group.
 //   - csv.go converts each record to a row, and fields.go parses each value.
 //   - rows.go delivers the valid rows and counts the invalid ones.
 //   - validation.go calls package validate to accept or reject the file as a whole.

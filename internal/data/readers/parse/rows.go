@@ -40,13 +40,18 @@ type rowReader struct {
 	// lacksOwner is true if the current row must be skipped because its required owner column is
 	// empty. It is used only if the schema sets Grow.
 	lacksOwner bool
+
+	ends     []endCell    // cells of the current row that are parsed last
+	inherits *inheritance // nil if no column inherits
 }
 
 func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
-	return rowReader{name: name, schema: s, places: schemas.Places(s), label: schemas.LabelIndex(s),
+	f := rowReader{name: name, schema: s, places: schemas.Places(s), label: schemas.LabelIndex(s),
 		badRows: validate.BadRowLimit{Max: config.SkipBad, Handler: config.Bad},
 		fields:  newFieldParser(config, s),
 		checker: validate.NewChecker(s, config.Review, config.AsIs)}
+	f.inherits = newInheritance(s, &f.fields)
+	return f
 }
 
 // readAll calls `next` to read rows until io.EOF, and passes every row to the callback `each`. If
@@ -55,6 +60,9 @@ func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
 func (f *rowReader) readAll(
 	next func() (line int, row schemas.Row, err error), each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
+	if err := f.useDerivedLabel(); err != nil {
+		return f.skipped, err
+	}
 	// If rows are buffered until the end of the file, this map keeps their metadata, keyed by the
 	// address of each row's first value. Rows without metadata have no entry.
 	held := map[*float64]rowInfo{}
@@ -166,6 +174,7 @@ func (f *rowReader) newRow() schemas.Row {
 		clear(*texts)
 	}
 	f.checker.NextRow()
+	f.ends = f.ends[:0]
 	row := make(schemas.Row, f.places[len(f.schema.Columns)])
 	if f.fields.config.Unlabelled {
 		row[f.places[f.label]] = math.NaN()
@@ -239,8 +248,14 @@ func (f *rowReader) countLabel(value float64, err error) error {
 
 // setText reads one column of a row from the text of a field.
 func (f *rowReader) setText(row schemas.Row, k int, text string) error {
-	if k == f.label && f.fields.config.Unlabelled && strings.TrimSpace(text) == "" ||
-		f.fields.config.scoring.skips(k) {
+	if k == f.label && f.fields.config.Unlabelled && strings.TrimSpace(text) == "" &&
+		!f.schema.Columns[k].Filled || f.fields.config.scoring.skips(k) {
+		return nil
+	}
+	if f.schema.Columns[k].Since != "" {
+		text = strings.TrimSpace(text)
+		f.fields.times.learn(text)
+		f.ends = append(f.ends, endCell{k, text})
 		return nil
 	}
 	faults := len(f.faults)

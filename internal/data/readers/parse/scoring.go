@@ -63,7 +63,7 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 	for k := range s.Columns {
 		col := &s.Columns[k]
 		col.Required = col.Required && col.Feature()
-		needed := col.Feature() || col.Kind == schemas.Time && (schemas.HasParts(&s) ||
+		needed := col.Feature() || col.Kind == schemas.Time && (readsTime(&s) ||
 			sc.history >= 0) || sc.history >= 0 && col.Name == s.Columns[sc.history].By
 		sc.unread[k] = !needed || col.Name == s.Label
 		if s.Grow && schemas.Folds(&s, col) {
@@ -76,6 +76,9 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 	p.scoring, p.Unlabelled, p.Positive, p.Growth = sc, true, "", nil
 	return p, &s
 }
+
+// readsTime reports whether any input of the model is derived from the time column.
+func readsTime(s *schemas.Schema) bool { return schemas.HasParts(s) || schemas.HasElapsedInput(s) }
 
 // foldedIndex maps each word and its case-folded form to the word. If two words fold to the same
 // form, the first one wins.
@@ -173,7 +176,7 @@ func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent [
 		c, found := &s.Columns[k], has[k]
 		switch {
 		case sc.unread[k], c.Part != "", k == sc.history,
-			c.Kind == schemas.Time && !schemas.HasParts(s):
+			c.Kind == schemas.Time && !readsTime(s):
 			continue
 		case sc.history >= 0 && c.Name == s.Columns[sc.history].By:
 			found = found || has[sc.history] && !c.Required
@@ -327,7 +330,7 @@ func (f *LineReader) readInputs(
 	sc.JSON = true
 	return f.readAll(func() (int, schemas.Row, error) {
 		line, row, err := f.readRow(f.parseInputs)
-		ended := row == nil
+		ended := isFatal(err)
 		if f.objects > 0 && (ended || f.objects >= keySample && !sc.keysChecked) {
 			sc.keysChecked, f.skipped.Warnings = true, nil
 			if _, wrong := f.checkInputs(f.everSeen, f.skipped.Further, nil); wrong != nil {

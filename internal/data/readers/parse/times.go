@@ -58,24 +58,32 @@ func (f *timeParser) learn(text string) {
 // known. A date whose order contradicts earlier dates in the file is left unchanged. Parsing that
 // date then fails with an error that asks for the date format.
 func (f *timeParser) yearFirst(text string) string {
+	turned, guessed := f.reorder(text)
+	if guessed {
+		f.swaps.Add(text, f.earlierOrder)
+	}
+	return turned
+}
+
+// reorder is like yearFirst, but does not count the date as a row's time. It reports whether the
+// result depends on the order that was saved from earlier imports.
+func (f *timeParser) reorder(text string) (turned string, guessed bool) {
 	// fast path: most dates already start with the year
 	if len(text) < 3 || IsDigit(text[1]) && IsDigit(text[2]) {
-		return text
+		return text, false
 	}
 	if f.given {
-		return schemas.YearFirst(text, f.order)
+		return schemas.YearFirst(text, f.order), false
 	}
 	f.learn(text)
 	order := cmp.Or(f.order, f.earlierOrder)
 	if own, _ := schemas.DateOrder(text); own != "" && own != order {
-		return text
+		return text, false
 	}
-	turned := schemas.YearFirst(text, order)
-	if f.order == "" && turned != text && !schemas.SameEitherWay(text) {
-		f.guessed = true
-		f.swaps.Add(text, f.earlierOrder)
-	}
-	return turned
+	turned = schemas.YearFirst(text, order)
+	guessed = f.order == "" && turned != text && !schemas.SameEitherWay(text)
+	f.guessed = f.guessed || guessed
+	return turned, guessed
 }
 
 // LoadZone parses a UTC offset or a time zone name. It returns nil if name is empty.

@@ -107,7 +107,8 @@ func (f *tableReader) partColumns(fields []int) (absent []int, unknown []string)
 		case has[i] && k < 0 && i != f.image && name != "" && schemas.FieldIndex(s, name) < 0 &&
 			!slices.Contains(s.Ignore, name):
 			unknown = append(unknown, name)
-		case !has[i] && k >= 0 && !(k == f.label && f.fields.config.Unlabelled):
+		case !has[i] && k >= 0 && !(k == f.label && f.fields.config.Unlabelled &&
+			!s.Columns[k].Filled): // an absent cell would be read as false
 			absent = append(absent, k)
 		}
 	}

@@ -1,0 +1,166 @@
+package readers_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/internal/data/datatest"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/readers/parse"
+	"choir.example/internal/data/schemas"
+)
+
+const linesJSON = `{"name":"lines","unit":"line","label":"cancelled","ignore":["vendor"],"columns":[
+	{"name":"order","kind":"key","group":true},
+	{"name":"total","kind":"numeric","max":100,"inherit":true},
+	{"name":"qty","kind":"numeric","max":9},
+	{"name":"cancelled","kind":"boolean","filled":true,"inherit":true}]}`
+
+const linesHeader = "order,total,qty,cancelled,vendor\n"
+
+// asJSONLines converts simple CSV to JSON Lines with null for an empty cell. A line with the wrong
+// number of cells becomes invalid JSON.
+func asJSONLines(csv string) string {
+	lines := strings.Split(strings.TrimSpace(csv), "\n")
+	names, out := strings.Split(lines[0], ","), "\n"
+	for _, line := range lines[1:] {
+		cells, object := strings.Split(line, ","), map[string]any{}
+		if len(cells) != len(names) {
+			out += "{\n"
+			continue
+		}
+		for i, cell := range cells {
+			if object[names[i]] = cell; cell == "" {
+				object[names[i]] = nil
+			}
+		}
+		text, _ := json.Marshal(object)
+		out += string(text) + "\n"
+	}
+	return out
+}
+
+// asWorkbook converts simple CSV to a workbook of text cells.
+func asWorkbook(t *testing.T, csv string) string {
+	rows := ""
+	for line := range strings.SplitSeq(strings.TrimSpace(csv), "\n") {
+		rows += "<row>"
+		for cell := range strings.SplitSeq(line, ",") {
+			rows += `<c t="inlineStr"><is><t>` + cell + "</t></is></c>"
+		}
+		rows += "</row>"
+	}
+	return string(datatest.Workbook(t, 0, rows, "", ""))
+}
+
+// readOrderLines returns the total, quantity and label of each row, and the number of bad rows.
+func readOrderLines(t *testing.T, text string, how readers.CSV) (got string, bad int, err error) {
+	skipped, err := readers.Format("").Read(strings.NewReader(text), "f",
+		datatest.SchemaOf(t, linesJSON), how, func(_ int, row schemas.Row) error {
+			got += fmt.Sprint(row[2:])
+			return nil
+		})
+	return got, skipped.Rows, err
+}
+
+func TestInherit(t *testing.T) {
+	vendorB := &parse.Filter{Column: "vendor", Values: []string{"b"}}
+	for _, c := range []struct {
+		name, lines, want string
+		how               readers.CSV
+		bad               int
+	}{
+		{name: "adjacent", lines: "A,10,1,today,a\nA,,2,,a\nB,20,3,,a\nB,,4,,a",
+			want: "[10 1 1][10 2 1][20 3 0][20 4 0]"},
+		{name: "interleaved", lines: "A,10,1,today,a\nB,20,3,,a\nA,NULL,2,NULL,a",
+			want: "[10 1 1][20 3 0][10 2 1]"},
+		{name: "only the first line counts", lines: "A,,1,,a\nA,11,2,,a\nA,,3,,a",
+			want: "[NaN 1 0][11 2 0][NaN 3 0]"},
+		{name: "no group", lines: ",10,1,today,a\n,,2,,a", want: "[10 1 1][NaN 2 0]"},
+		{name: "filtered first line", lines: "A,10,1,today,a\nA,,2,,b", want: "[10 2 1]",
+			how: readers.CSV{Filter: vendorB}},
+		{name: "bad cell on the first line", lines: "A,10,x,today,a\nA,,2,,a", want: "[10 2 1]", bad: 1},
+		{name: "bad inherited cell", lines: "A,x,1,today,a\nA,,2,,a", bad: 2},
+		{name: "damaged first line", want: "[20 3 0][20 5 0]", bad: 3,
+			lines: "A,10,1,today,a,b\nB,20,3,,a\nA,,2,,a\nA,,4,,a\nB,,5,,a"},
+	} {
+		csv := linesHeader + c.lines
+		c.how.SkipBad = c.bad
+		for format, text := range map[string]string{"csv": csv, "json": asJSONLines(csv),
+			"xlsx": asWorkbook(t, csv)} {
+			got, bad, err := readOrderLines(t, text, c.how)
+			if got != c.want || bad != c.bad || err != nil {
+				t.Errorf("%s, %s: got %s, %d bad, %v; want %s", c.name, format, got, bad, err, c.want)
+			}
+		}
+	}
+}
+
+func TestInheritRejectsFilesThatWouldGiveWrongLabels(t *testing.T) {
+	reversed := linesHeader + "A,,2,,a\nA,10,1,today,a\n"
+	for text, want := range map[string]string{
+		reversed:                                 "f:3: label cancelled is filled here, but empty on the first line",
+		asJSONLines(reversed):                    "f:3: label cancelled is filled here, but empty on the first line",
+		"total,qty,cancelled\n10,1,today\n,2,\n": `column "order" of schema lines is missing`,
+	} {
+		if _, _, err := readOrderLines(t, text, readers.CSV{SkipBad: 9}); err == nil ||
+			!strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v; want %s", text, err, want)
+		}
+	}
+}
+
+func TestInheritFromADistantLine(t *testing.T) {
+	// Long order numbers fill several generations of remembered groups quickly.
+	order := func(i int) string { return fmt.Sprint(i, strings.Repeat("x", 8000)) }
+	const orders = 7000
+	var text strings.Builder
+	text.WriteString(linesHeader)
+	for i := range orders {
+		text.WriteString(order(i) + ",10,1,today,a\n")
+	}
+	for _, i := range []int{0, 2500, orders - 1500, orders} {
+		text.WriteString(order(i) + ",,2,,b\n")
+	}
+	got, bad, err := readOrderLines(t, text.String(),
+		readers.CSV{SkipBad: 2, Filter: &parse.Filter{Column: "vendor", Values: []string{"b"}}})
+	if got != "[10 2 1][NaN 2 0]" || bad != 2 || err != nil {
+		t.Errorf("got %s, %d bad, %v; want two rows and two bad ones", got, bad, err)
+	}
+}
+
+func TestInheritInBatchPrediction(t *testing.T) {
+	csv := linesHeader + "A,10,1,,a\nA,,2,,a"
+	for text, cells := range map[string]string{csv: "A,,2,,a",
+		asJSONLines(csv): `{"cancelled":null,"order":"A","qty":"2","total":null,"vendor":"a"}`} {
+		var file readers.Scoring
+		got := ""
+		_, err := readers.Format("").ReadForScoring(strings.NewReader(text), "f",
+			datatest.SchemaOf(t, linesJSON), readers.CSV{}, &file, func(_ int, row schemas.Row) error {
+				got += fmt.Sprint(row[2:4])
+				return nil
+			})
+		if last := strings.Join(file.Cells, ","); got != "[10 1][10 2]" || last != cells || err != nil {
+			t.Errorf("got %s, the cells %s, %v", got, last, err)
+		}
+	}
+}
+
+func TestInheritedColumnSelectsRows(t *testing.T) {
+	csv := linesHeader + "A,10,1,,a\nA,,2,,a\nB,20,3,,a"
+	for _, text := range []string{csv, asJSONLines(csv)} {
+		column := ""
+		err := readers.Format("").Column(strings.NewReader(text), "f", datatest.SchemaOf(t, linesJSON),
+			"total", func(_ int, text string) error {
+				column += text + " "
+				return nil
+			})
+		got, _, _ := readOrderLines(t, text,
+			readers.CSV{Filter: &parse.Filter{Column: "total", Values: []string{"10"}}})
+		if column != "10 10 20 " || got != "[10 1 0][10 2 0]" || err != nil {
+			t.Errorf("got the column %q, the rows %s, %v", column, got, err)
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package parse
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+)
+
+// endCell is the cell of a column with Since. It is parsed after the rest of its row, because the
+// row's time may come later in the line.
+type endCell struct {
+	column int
+	text   string
+}
+
+// setEnds parses the current row's cells in the columns with Since.
+func (f *rowReader) setEnds(row schemas.Row) error {
+	if len(f.faults) > 0 { // the row's time may be invalid
+		return nil
+	}
+	for _, end := range f.ends {
+		err := f.set(row, end.column, func(c *schemas.Column, into []float64) error {
+			start := row[f.places[schemas.ColumnIndex(f.schema, c.Since)]]
+			return f.fields.parseEnd(f.schema, end, start, into)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// parseEnd parses a date in the same way as the row's time, and writes the time since `start`.
+func (f *fieldParser) parseEnd(
+	s *schemas.Schema, end endCell, start float64, into []float64,
+) error {
+	if slices.Contains(f.missing, end.text) {
+		return f.parse(s, end.column, "", into)
+	}
+	date, _ := f.times.reorder(end.text)
+	v, err := schemas.Elapsed(s, &s.Columns[end.column], start, f.times.inZone(date))
+	if err != nil {
+		return err
+	}
+	switch v.(type) {
+	case nil:
+		return f.parse(s, end.column, "", into)
+	case string: // not a date, so it may be a number in the file's format
+		return f.parse(s, end.column, end.text, into)
+	}
+	return f.parseValue(s, end.column, v, into)
+}
+
+// normalizeDerived is like normalize, for a derived column. Only its plain numbers depend on the
+// file's format.
+func (f *fieldParser) normalizeDerived(c *schemas.Column, k int, text string) (string, error) {
+	if schemas.IsEmptyCell(c, text) {
+		return "", nil
+	}
+	if c.Kind != schemas.Numeric || strings.Trim(joinGroups(text), "0123456789.,+-") != "" {
+		return text, nil
+	}
+	return f.numbers[k].plain(text)
+}
+
+// setAbsent handles a column that a JSON object lacks. This is the same as an empty cell, except
+// that a label with Filled is unknown rather than false.
+func (f *rowReader) setAbsent(row schemas.Row, k int) error {
+	if k != f.label || !f.schema.Columns[k].Filled {
+		return f.setText(row, k, "")
+	}
+	if f.fields.config.Unlabelled {
+		return nil
+	}
+	return f.set(row, k, func(*schemas.Column, []float64) error {
+		f.fields.lastEmpty = true
+		return fmt.Errorf("%w; write null for an empty value", errNoLabel)
+	})
+}
+
+// useDerivedLabel turns off the custom words for true and false if the schema derives its label. It
+// returns an error if Config.Positive contradicts the schema.
+func (f *rowReader) useDerivedLabel() error {
+	c, fields := &f.schema.Columns[f.label], &f.fields
+	if !schemas.IsDerived(c) {
+		return nil
+	}
+	positive := fields.yes
+	fields.config.Positive, fields.yes, fields.labels = "", "", labelWords{}
+	if positive == "" || sameValues(c, []string{positive}) ||
+		sameValues(c, strings.Split(positive, ",")) {
+		return nil
+	}
+	return fmt.Errorf("%s: the schema already defines how label %s is read, and the positive label %s "+
+		"does not match it; omit --positive", f.name, c.Name, schemas.Quoted(positive))
+}
+
+// sameValues reports whether c.OneOf lists exactly the given values.
+func sameValues(c *schemas.Column, values []string) bool {
+	covers := func(list, words []string) bool {
+		return !slices.ContainsFunc(words,
+			func(word string) bool { return !schemas.IsOneOf(&schemas.Column{OneOf: list}, word) })
+	}
+	return covers(c.OneOf, values) && covers(values, c.OneOf)
+}

@@ -1,0 +1,224 @@
+package parse
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+)
+
+// inheritance fills the empty cells of columns with Inherit from the first line of their group. It
+// works on raw cells, before rows are filtered or parsed. A first line therefore passes on its cells
+// even if it is skipped itself.
+type inheritance struct {
+	schema  *schemas.Schema
+	missing []string // the file's markers for a missing value
+	group   int      // index of the group column
+	columns []int    // indexes of the columns that inherit
+	firsts  firstLines
+	// damaged is true after a line that could not be split into cells. Its group is unknown, so a
+	// later line without any of the inherited cells may belong to that group.
+	damaged bool
+	// sparse is true if a first line may rightly have none of the inherited cells. Only the line
+	// directly after a damaged one is then suspected.
+	sparse bool
+}
+
+// newInheritance returns nil if none of the columns that are read inherits.
+func newInheritance(s *schemas.Schema, f *fieldParser) *inheritance {
+	var columns []int
+	for k := range s.Columns {
+		if s.Columns[k].Inherit && !f.config.scoring.skips(k) {
+			columns = append(columns, k)
+		}
+	}
+	if columns == nil {
+		return nil
+	}
+	return &inheritance{schema: s, missing: f.missing, group: schemas.GroupIndex(s), columns: columns,
+		sparse: len(columns) == 1}
+}
+
+// absentCell stands for a column that a line lacks. Other cells are strings or JSON values.
+type absentCell struct{}
+
+// These errors invalidate one row. Any other error from inheritance.fill rejects the file.
+var (
+	errFirstDamaged = errors.New("the first line of this row's group may be an earlier line that " +
+		"could not be read; correct that line")
+	errFirstTooFar = errors.New("the first line of this row's group is too far above to inherit " +
+		"from; sort the file so that the lines of a group are adjacent")
+)
+
+// fill replaces the empty cells of one line. cells[i] belongs to h.columns[i].
+func (h *inheritance) fill(group any, cells []any) error {
+	damaged := h.damaged
+	h.damaged = damaged && !h.sparse
+	if h.isEmpty(h.group, group) {
+		return nil
+	}
+	name := schemas.WithoutPoint(fieldText(cellText(group)))
+	first, known := h.firsts.find(name)
+	if !known {
+		return h.startGroup(name, cells, damaged)
+	}
+	for i, k := range h.columns {
+		empty, c := h.isEmpty(k, cells[i]), &h.schema.Columns[k]
+		switch {
+		case first.err != nil && empty:
+			return first.err
+		case first.err != nil, first.cells[i] == absentCell{}:
+		case empty:
+			cells[i] = first.cells[i]
+		// The group's earlier lines have already been delivered as negative examples.
+		case c.Filled && c.Name == h.schema.Label && h.isEmpty(k, first.cells[i]):
+			return fmt.Errorf("label %s is filled here, but empty on the first line of the group; put "+
+				"the line with the group's values first, or remove inherit from the column", c.Name)
+		}
+	}
+	return nil
+}
+
+// startGroup records a line whose group is not among the recent ones.
+func (h *inheritance) startGroup(name string, cells []any, afterDamage bool) error {
+	first, empty := firstCells{cells: slices.Clone(cells)}, 0
+	for i, k := range h.columns {
+		if h.isEmpty(k, cells[i]) {
+			empty++
+		}
+	}
+	switch {
+	case h.firsts.wasForgotten(name):
+		first.err = errFirstTooFar
+	case empty == len(cells) && afterDamage:
+		first.err = errFirstDamaged
+	case empty == len(cells):
+		h.sparse = true
+	}
+	if err := h.firsts.add(name, first); err != nil || empty == 0 {
+		return err
+	}
+	return first.err
+}
+
+func (h *inheritance) isEmpty(k int, cell any) bool {
+	text := strings.TrimSpace(cellText(cell))
+	return schemas.IsEmptyCell(&h.schema.Columns[k], text) || slices.Contains(h.missing, text)
+}
+
+func cellText(cell any) string {
+	switch cell := cell.(type) {
+	case nil, absentCell:
+		return ""
+	case string:
+		return cell
+	case float64:
+		return strconv.FormatFloat(cell, 'f', -1, 64)
+	}
+	return fmt.Sprint(cell)
+}
+
+// inheritError adds the position to an error from inheritance.fill.
+func (f *rowReader) inheritError(line int, err error) error {
+	if err == nil || errors.Is(err, errFirstDamaged) || errors.Is(err, errFirstTooFar) {
+		return f.badRow(line, err)
+	}
+	name, line := f.locator.Place(f.name, line)
+	return fmt.Errorf("%s:%d: %w", name, line, err)
+}
+
+// findInherited locates the group column and the inheriting columns in the header. Call it before
+// skipUnread.
+func (f *tableReader) findInherited() error {
+	h := f.inherits
+	if h == nil {
+		return nil
+	}
+	h.columns = slices.DeleteFunc(h.columns, func(k int) bool { return !slices.Contains(f.columns, k) })
+	f.groupField = slices.Index(f.columns, h.group)
+	for _, k := range h.columns {
+		f.inheritedFields = append(f.inheritedFields, slices.Index(f.columns, k))
+	}
+	switch {
+	case len(h.columns) == 0:
+		f.inherits = nil
+	case f.groupField >= 0:
+	case f.fields.config.scoring == nil:
+		return fmt.Errorf("%s: %w", f.name, validate.MissingColumnError(f.schema, h.group))
+	default:
+		f.inherits = nil
+		f.skipped.Warnings = append(f.skipped.Warnings, fmt.Sprintf("the file lacks the group column "+
+			"%s, so no line inherits values from the first line of its group",
+			f.schema.Columns[h.group].Name))
+	}
+	return nil
+}
+
+// nextLine is like Table.Next, but fills the inherited cells. It returns the fields together with
+// the error if only inheritance failed.
+func (f *tableReader) nextLine() (line int, texts []string, err error) {
+	line, texts, err = f.table.Next()
+	h := f.inherits
+	if h == nil || errors.Is(err, io.EOF) {
+		return line, texts, err
+	}
+	if err != nil {
+		h.damaged = true
+		return line, nil, err
+	}
+	cells := make([]any, len(h.columns))
+	for i, field := range f.inheritedFields {
+		cells[i] = texts[field]
+	}
+	err = h.fill(texts[f.groupField], cells)
+	for i, field := range f.inheritedFields {
+		texts[field] = cellText(cells[i])
+	}
+	return line, texts, f.inheritError(line, err)
+}
+
+// nextLine is like NextRecord, but fills the inherited members of a JSON object. It returns the
+// object together with the error if only inheritance failed.
+func (f *LineReader) nextLine() ([]byte, error) {
+	text, err := f.NextRecord()
+	if sc := f.fields.config.scoring; sc != nil && err == nil {
+		sc.Cells = append(sc.Cells[:0], string(text))
+	}
+	h := f.inherits
+	if h == nil || err != nil {
+		return text, err
+	}
+	names, object, err := Members(text)
+	if err != nil { // reported when the line is parsed
+		h.damaged = true
+		return text, nil
+	}
+	var group any
+	keys, cells := make([]string, len(h.columns)), make([]any, len(h.columns))
+	for i, k := range h.columns {
+		keys[i], cells[i] = f.schema.Columns[k].Name, absentCell{}
+	}
+	for _, name := range names {
+		k := f.column(name)
+		if i := slices.Index(h.columns, k); i >= 0 {
+			keys[i], cells[i] = name, object[name]
+		} else if k == h.group {
+			group = object[name]
+		}
+	}
+	if err := h.fill(group, cells); err != nil {
+		return text, f.inheritError(f.Line, err)
+	}
+	for i, cell := range cells {
+		if cell != (absentCell{}) {
+			object[keys[i]] = cell
+		}
+	}
+	return json.Marshal(object)
+}
