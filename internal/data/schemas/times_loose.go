@@ -15,9 +15,9 @@ var (
 	// looseDate matches 2020/3/4, 2020.3.4 and 2020年3月4日.
 	looseDate = regexp.MustCompile(
 		`^(\d{4})(?:[-/.]|年 ?)(\d\d?)(?:[-/.]|月 ?)(\d\d?)(?:日 ?|[T ] *|, |$)(.*)$`)
-	// dayAndName matches "Wed, 4 Mar 2020" and "04-MAR-2020".
+	// dayAndName matches "Wed, 4 Mar 2020", "4 Mar, 2020" and "04-MAR-2020".
 	dayAndName = regexp.MustCompile(
-		`^(?:[A-Z]{3,9},? )?(\d\d?)[ -]([A-Z]{3,9})[ -](\d{4})(?:,? (.*))?$`)
+		`^(?:[A-Z]{3,9},? )?(\d\d?)[ -]([A-Z]{3,9})(?:,? |-)(\d{4})(?:,? (.*))?$`)
 	// nameAndDay matches "March 4, 2020".
 	nameAndDay = regexp.MustCompile(
 		`^(?:[A-Z]{3,9},? )?([A-Z]{3,9})\.? (\d\d?),? (\d{4})(?:,? (.*))?$`)
@@ -25,6 +25,10 @@ var (
 	looseClock = regexp.MustCompile(
 		`^(上午|下午)? ?(\d\d?)(?:[:时](\d\d)(?:[:分](\d\d(?:\.\d+)?))?)?[时分秒]?` +
 			`[ \x{202f}]?(AM|PM)? ?(Z|[+-]\d\d(?::?\d\d)?)?$`)
+	// abbreviatedZone matches a time of day that is followed by a zone such as IST or CEST. The
+	// abbreviation does not determine an offset (IST is used in India, Ireland and Israel), so the
+	// time is read like one without a zone.
+	abbreviatedZone = regexp.MustCompile(`^(\d\d?:[\d:.]+(?:[ \x{202f}]?[AP]M)?) [A-Z]{2,3}T$`)
 )
 
 // ClockOnly reports whether text is a time of day without a date. Such a time is placed on 1
@@ -49,6 +53,9 @@ func strictTime(text string) string {
 		year, month, day, clock = "1970", "1", "1", text
 	} else {
 		return ""
+	}
+	if strings.HasSuffix(clock, "T") {
+		clock = abbreviatedZone.ReplaceAllString(clock, "$1")
 	}
 	m := looseClock.FindStringSubmatch(cmp.Or(clock, "0"))
 	if m == nil {
