@@ -125,9 +125,9 @@ func (p Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Ta
 // startRecords starts a new CSV reader on r, which must be positioned at the start of a row. limit
 // is the maximum size of a row in bytes.
 func (t *Table) startRecords(r io.Reader, limit int) {
-	t.limit = newLimit(r, limit)
-	t.quotes = newBareQuotes(t.limit, t.Separator)
-	t.csv = newRecords(t.quotes, t.Separator)
+	t.quotes = newBareQuotes(r, t.Separator, limit)
+	t.limit = newLimit(t.quotes, limit)
+	t.csv = newRecords(t.limit, t.Separator)
 }
 
 func (t *Table) setHeader(header []string) {
@@ -147,7 +147,7 @@ func newRecords(r io.Reader, comma rune) *csv.Reader {
 // records iterates over the CSV records in text, skipping malformed ones.
 func records(text []byte, comma rune) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
-		r := newRecords(newBareQuotes(bytes.NewReader(text), comma), comma)
+		r := newRecords(newBareQuotes(bytes.NewReader(text), comma, len(text)), comma)
 		for {
 			fields, err := r.Read()
 			if err == nil && !yield(fields) || err != nil && !errors.As(err, new(*csv.ParseError)) {

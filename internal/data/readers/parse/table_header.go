@@ -65,7 +65,7 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 	}
 	for line := 0; line < looked && len(head) > 0; line++ {
 		for _, comma := range try {
-			quotes := newBareQuotes(bytes.NewReader(head), comma)
+			quotes := newBareQuotes(bytes.NewReader(head), comma, len(head))
 			r := csv.NewReader(quotes)
 			r.Comma = comma
 			fields, _ := r.Read()
