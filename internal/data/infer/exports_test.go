@@ -100,6 +100,13 @@ func TestDraftListsThings(t *testing.T) {
 		"customer_type": "new|returning",
 		"城市":            "北京|上海|苏州|郑州|武汉|广州",
 		"颜色":            "白色|黄色|金色",
+		"细分":            "公司|消费者|小型企业",
+		"列1":            "个人|小型企业|高端客户",
+		"列2":            "普通会员|白银会员|黄金会员",
+		"列3":            "高风险|中风险|低风险",
+		"列4":            "周一|周二|周六|周日",
+		"列5":            "常规配送|加急配送|自提",
+		"列6":            "余额支付|小程序|微信",
 		"item_name":     "Chicken Bowl|Steak Burrito|Bloody Mary",
 		"payment":       "Credit Card|Bank Transfer|Cash",
 		"sku":           "SKU-10442|SKU-10443",
@@ -112,6 +119,20 @@ func TestDraftListsThings(t *testing.T) {
 		if c := datatest.Drafted(d, header); len(c.Categories) != strings.Count(words,
 			"|")+1 || c.Open {
 			t.Errorf("%s: %s", header, datatest.Shown(d))
+		}
+	}
+}
+
+// A name of four characters is not listed, even among the values of a category.
+func TestDraftListsNoLongEasternNames(t *testing.T) {
+	for name := range strings.SplitSeq("欧阳娜娜|司马相如|司徒美堂|黄陈小萍|高伟先生|周敏经理|王伟团队|"+
+		"小林健一|高橋大輔|山田花子|田中一郎|小柴ゆい|小栗 旬一|高伟01|高建国|황보민수", "|") {
+		d := datatest.DraftFor(t, datatest.MakeCSV("列1,total,paid", 200,
+			func(i int, r *rand.Rand) []any {
+				return []any{oneOf(r, "官网|门店|电话|展会|"+name), r.IntN(9), i%3 == 0}
+			}), infer.DraftOptions{})
+		if shown := datatest.Shown(d); strings.Contains(shown, name) || !strings.Contains(shown, "官网") {
+			t.Errorf("%s: %s", name, shown)
 		}
 	}
 }

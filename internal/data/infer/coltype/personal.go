@@ -103,16 +103,35 @@ func Prefix(id string) Header {
 // Named reports whether text has the format of a person's name and contains a common name.
 func Named(text string) bool {
 	if first, _ := utf8.DecodeRuneInString(text); unicode.In(first, unicode.Han, unicode.Hangul) {
-		last, _ := utf8.DecodeLastRuneInString(text)
-		n := utf8.RuneCountInString(strings.ReplaceAll(text, " ", ""))
-		return n >= 2 && n <= 4 && strings.ContainsRune(easternFamilies, first) &&
-			!strings.ContainsRune(easternThings, last)
+		return easternName(text)
 	}
 	words := strings.FieldsFunc(strings.ToLower(text),
 		func(r rune) bool { return !unicode.IsLetter(r) })
 	return len(words) <= 5 && slices.ContainsFunc(words, func(w string) bool {
 		return in(givenNames, w) || in(familyNames, w) || len(words) > 1 && w == words[0] && in(titles, w)
 	})
+}
+
+var chineseWeekday = regexp.MustCompile(`^周[一二三四五六日天末]$`)
+
+// easternName implements [Named] for Chinese, Japanese and Korean.
+func easternName(text string) bool {
+	name := []rune(strings.ReplaceAll(text, " ", ""))
+	if len(name) < 2 || len(name) > 4 || chineseWeekday.MatchString(text) {
+		return false
+	}
+	first, second, last := name[0], name[1], name[len(name)-1]
+	if !strings.ContainsRune(easternFamilies, first) || strings.ContainsRune(easternThings, last) {
+		return false
+	}
+	// A Chinese name has at most three characters, unless its family name has two. Four characters
+	// that start like an everyday word, as in 小型企业, therefore need further evidence.
+	if len(name) < 4 || !strings.ContainsRune(everydayFamilies, first) {
+		return true
+	}
+	return strings.ContainsRune(familyEndings+easternFamilies, second) ||
+		strings.ContainsRune(nameEndings, last) ||
+		strings.ContainsFunc(text, func(r rune) bool { return !unicode.Is(unicode.Han, r) })
 }
 
 // nameForm matches two to four capitalised words or initials, with optional lower-case particles

@@ -36,7 +36,7 @@ const (
 
 	classes = `type kind category cat class subclass group segment status mode method
 		typ art kategorie klasse gruppe catégorie tipo categoria categoría
-		类型 类别 分类 类目 品类 状态 方式`
+		类型 类别 分类 类目 品类 状态 方式 细分 等级 级别`
 	codes = `code zone region district borough neighborhood neighbourhood city town village
 		county state province country nation location place site station airport port origin
 		destination dest pickup dropoff route zip postcode postal store shop branch outlet depot
@@ -112,8 +112,17 @@ const (
 		"康易乔赖文施洪季倪葛章鲁岳翟殷詹耿关兰焦俞左柳甘祝包宁尚符舒阮柯纪梅童凌毕单裴霍涂苗盛曲翁冉骆蓝游辛靳管柴蒙" +
 		"鲍华喻祁蒲房滕屈饶牟艾穆卓古吉缪简项连芦褚娄窦戚岑景党宫费卜冷晏席卫柏宗瞿桂佟臧闵苟邬卞姬仇栾隋刁巫寇桑郎甄" +
 		"傅萧卢诸司張劉陳楊黃趙吳孫馬羅鄭謝許韓鄧馮蕭葉蘇呂盧賴佐鈴渡伊山小加松井木斎김이박최정강조윤장임한오서신권황안송류홍"
+	// everydayFamilies holds the characters of easternFamilies that also start many everyday words.
+	everydayFamilies = "高黄黃周白金方常文包付余万毛石江马馬田任钱严向易季关左单管华房简项连景费卫古游" +
+		"司小加山松木"
+	// familyEndings holds the second characters of Japanese and two-character Chinese family names.
+	familyEndings = "藤橋桥本村口川野崎上下島岛原岡冈谷沢澤泽部池内子尾倉仓西宮浦塚坂久瀬瀨納見根岸泉城丸嶋平永" +
+		"中森畑杉垣利場徒空"
+	// nameEndings holds the final characters of Japanese given names, and of forms of address such
+	// as 先生 and 经理.
+	nameEndings = "子郎美太介也樹輔奈香菜生士姐师師理傅学學"
 	// easternThings holds the final characters of Chinese, Japanese and Korean words for places,
 	// colours and categories. Such words often start with the same character as a family name.
 	// Their last character distinguishes them from people's names.
-	easternThings = "省市区县镇村州店色类型级品装机器卡部시구동군"
+	easternThings = "省市区县镇村州店色类型级品装机器卡部员員费費货貨券款险險值序시구동군"
 )
