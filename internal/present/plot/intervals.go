@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // Intervals is a forest plot: each row shows an estimate and its interval relative to 0. The chart
@@ -31,7 +32,9 @@ type Interval struct {
 const (
 	namesEnd, axisFrom, axisTo = 37.0, 41.0, 95.0
 	intervalsTop               = 42.0
-	maxNameLetters             = 15 // longer names are shortened
+	maxNameLetters             = 15  // longer names are shortened, or written above their bars
+	wideAxisFrom               = 4.0 // start of the axis if the names are above the bars
+	maxLettersAbove            = 44
 	// manyIntervals is the number of rows above which the chart uses a smaller row height and
 	// repeats the axis at the bottom.
 	manyIntervals = 20
@@ -43,12 +46,16 @@ func (c Intervals) SVG() string {
 	if len(c.Rows) > manyIntervals {
 		rowHeight, below = 15, 20
 	}
+	x := c.scale()
+	above := c.namesAbove()
+	if above {
+		rowHeight, x.from = 36, wideAxisFrom
+	}
 	baseY := intervalsTop + rowHeight*float64(len(c.Rows))
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg class="chart" style="max-width:none;overflow:visible;height:%gpx" `+
 		`role="img" aria-label="%s"><text y="14" font-weight="600">%[2]s</text>`, baseY+below,
 		html.EscapeString(c.Title))
-	x := c.scale()
 	// Compute the tick spacing for a range that is 25% wider, so that the axis has at most five
 	// ticks.
 	step := niceStep((x.high - x.low) * 1.25)
@@ -64,9 +71,17 @@ func (c Intervals) SVG() string {
 	fmt.Fprintf(&b, `<line class="tick" x1="%.1f%%" x2="%.1[1]f%%" y1="%g" y2="%g"/>`, x.at(0),
 		intervalsTop, baseY)
 	for i, row := range c.Rows {
-		c.row(&b, row, x, intervalsTop+rowHeight*(float64(i)+.5))
+		c.row(&b, row, x, intervalsTop+rowHeight*(float64(i)+.5), above)
 	}
 	return b.String() + `</svg>`
+}
+
+// namesAbove reports whether the names need lines of their own, because one is too long to fit
+// beside its bar.
+func (c Intervals) namesAbove() bool {
+	return c.Bars && slices.ContainsFunc(c.Rows, func(r Interval) bool {
+		return utf8.RuneCountInString(r.Name) > maxNameLetters
+	})
 }
 
 // scale returns an x scale that includes 0 and all values. It ignores intervals that are much wider
@@ -91,14 +106,19 @@ func (c Intervals) scale() scale {
 	return scale{low, widen(low, high, 1e-3), axisFrom, axisTo}
 }
 
-func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64) {
+func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64, nameAbove bool) {
 	weight := 400
 	if r.Strong {
 		weight = 700
 	}
-	fmt.Fprintf(b, `<g><title>%s</title><text x="%g%%" y="%g" text-anchor="end" font-weight="%d">`+
-		`%s</text>`, html.EscapeString(r.Name+": "+r.Text), namesEnd, y+4, weight,
-		html.EscapeString(elideMiddle(r.Name)))
+	nameX, nameY, anchor, letters := namesEnd, y+4, "end", maxNameLetters
+	if nameAbove {
+		nameX, nameY, anchor, letters = wideAxisFrom+1, y-3, "start", maxLettersAbove
+		y += 8
+	}
+	fmt.Fprintf(b, `<g><title>%s</title><text x="%g%%" y="%g" text-anchor="%s" font-weight="%d">`+
+		`%s</text>`, html.EscapeString(r.Name+": "+r.Text), nameX, nameY, anchor, weight,
+		html.EscapeString(elideMiddle(r.Name, letters)))
 	defer b.WriteString(`</g>`)
 	if !drawable(r.Value) {
 		return
@@ -128,10 +148,10 @@ func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64) {
 
 // elideMiddle shortens a long name in the middle, because names often differ only at the start or
 // at the end.
-func elideMiddle(name string) string {
+func elideMiddle(name string, limit int) string {
 	letters := []rune(name)
-	if len(letters) <= maxNameLetters {
+	if len(letters) <= limit {
 		return name
 	}
-	return string(letters[:maxNameLetters/2]) + "…" + string(letters[len(letters)-maxNameLetters/2:])
+	return string(letters[:limit/2]) + "…" + string(letters[len(letters)-limit/2:])
 }

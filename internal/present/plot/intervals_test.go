@@ -26,3 +26,16 @@ func TestIntervals(t *testing.T) {
 		}
 	}
 }
+
+// A long name is written in full above its bar, and the bars then use the whole width.
+func TestBarsShowLongNames(t *testing.T) {
+	for name, start := range map[string]string{
+		"total": "41.00%", "Days for shipment (scheduled)": "4.00%",
+	} {
+		svg := Intervals{Bars: true, Rows: []Interval{{Name: name, Value: 1}}}.SVG()
+		if !strings.Contains(svg, ">"+name+"</text>") ||
+			!strings.Contains(svg, `<rect class="k0" x="`+start) {
+			t.Errorf("%s: %s", name, svg)
+		}
+	}
+}
