@@ -40,11 +40,20 @@ func WithHint(err error, hint string) *Hinted { return &Hinted{err: err, Hint: h
 // FileError adds context and a hint to an error about a missing file or denied access. It returns
 // other errors unchanged.
 func FileError(what string, err error) error {
+	if path := (*os.PathError)(nil); errors.As(err, &path) && path.Path == "-" {
+		return PipeError(what, "standard input")
+	}
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		return WithHint(fmt.Errorf("read %s: %w", what, err),
 			"check the path and the file's permissions")
 	}
 	return err
+}
+
+// PipeError returns the error for a pipe that was passed where a file is needed.
+func PipeError(what, pipe string) error {
+	return WithHint(fmt.Errorf("read %s: expected a file, not %s", what, pipe),
+		"save the "+what+" to a file, and pass the name of that file")
 }
 
 // Suggest returns the hint for an unknown word. The hint names the closest known word, or lists all

@@ -91,7 +91,8 @@ func (e *streamEnds) check() error {
 	begins := func(with string) bool { return bytes.HasPrefix(e.head, []byte(with)) }
 	switch {
 	case len(e.head) == 0:
-		return newCutPipeError("standard input is empty", "")
+		return newCutPipeError("standard input is empty", " If it only found no rows, make it print "+
+			"the header anyway; see docs/how-to/databases.md")
 	case e.last == '\n' || e.last == '\r' || slices.ContainsFunc(selfCheckingMagics, begins):
 		return nil
 	case begins("{") && e.last == '}', begins("[") && e.last == ']':

@@ -48,6 +48,10 @@ func Find(paths []string, oneTable bool) (shops []Shop, skipped []string, err er
 		if err != nil {
 			return nil, nil, usererr.FileError("data", err)
 		}
+		// The files are read several times, and again by choir up.
+		if info.Mode()&fs.ModeNamedPipe != 0 {
+			return nil, nil, usererr.PipeError("data", "the pipe "+path)
+		}
 		if !info.IsDir() {
 			files = append(files, path)
 			continue
