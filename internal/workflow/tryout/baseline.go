@@ -100,6 +100,8 @@ func (r *Result) BaselineDescription() string {
 		return "the recent mean of each series"
 	case r.Metric == "rmse":
 		return "always predict the mean"
+	case r.Metric == crossEntropy:
+		return "always predict each class's share"
 	case r.Metric == "ndcg@10":
 		return "recommend the most popular items"
 	}

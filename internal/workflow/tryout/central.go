@@ -47,7 +47,7 @@ func (t *trial) runLocal(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
-	s := scorer{m.task, t.data, m.Network.Outputs()}
+	s := scorer{comparisonTask(m.task, t.data), t.data, m.Network.Outputs()}
 	predict := modelPredictor(p, nil)
 	t.local[i] = &localResult{s.test(n, predict), s.validation(n, predict),
 		loss.Append(nil, own.ValidationRows, own.ValidationHas), loss.MinEffect()}

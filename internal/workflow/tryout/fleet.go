@@ -29,6 +29,7 @@ type fleet struct {
 	testSplit Split
 	series    *Series // nil if the rows are not time series
 	groups    []Group
+	immature  int // number of labelled rows that are left out because of the label delay
 }
 
 // node holds the indices of one node's rows in the training, validation and test splits.
@@ -52,11 +53,16 @@ func loadFleet(c Config) (*fleet, error) {
 	if err != nil {
 		return nil, err
 	}
+	records, immature, err := c.matureRecords(records)
+	if err != nil {
+		return nil, err
+	}
 	if n := len(records); n < minRows {
 		return nil, fmt.Errorf("%d rows are too few to compare models; at least %d are required",
 			n, minRows)
 	}
-	f := &fleet{series: c.findSeries(records)}
+	markGroups(c.Schema, records)
+	f := &fleet{series: c.findSeries(records), immature: immature}
 	rng := rand.New(rand.NewPCG(c.Seed, 0))
 	shards, err := c.shards(records, rng)
 	if err != nil {
@@ -82,6 +88,10 @@ func loadFleet(c Config) (*fleet, error) {
 func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err error) {
 	if len(c.Files) == 1 && c.NodesBy == "" {
 		groups := atomicGroups(c.Schema, records)
+		if len(groups) < 2 {
+			return nil, errors.New("all rows belong to one group, so they cannot be split; choose " +
+				"another group column")
+		}
 		rng.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
 		nodes := min(len(groups), defaultNodes, max(2, len(records)/minRowsPerNode))
 		return mergeGroups(groups, nodes), nil
@@ -116,11 +126,16 @@ func groupsOf(shards []shard) (groups []Group) {
 }
 
 // atomicGroups returns groups of rows that must stay on the same node: the rows of one row owner,
-// such as a customer, or of one time series. If that gives fewer than two groups, each row is its
-// own group.
+// such as a customer, or of one time series. If that gives fewer than two groups, only the schema's
+// groups stay together. A group of the schema always follows its first row.
 func atomicGroups(s *schemas.Schema, records []*record) [][]*record {
 	owner := columnOffset(s, func(c schemas.Column) bool { return c.Owner && c.Required })
+	first := map[int32]*record{}
+	for _, r := range slices.Backward(records) {
+		first[r.group] = r
+	}
 	groups := groupBy(records, func(r *record) float64 {
+		r = first[r.group]
 		if owner >= 0 {
 			return r.row[owner]
 		}
@@ -129,7 +144,7 @@ func atomicGroups(s *schemas.Schema, records []*record) [][]*record {
 	if len(groups) > 1 {
 		return groups
 	}
-	return slices.Collect(slices.Chunk(records, 1))
+	return groupsIn(records)
 }
 
 // mergeGroups distributes groups round-robin over the given number of nodes.

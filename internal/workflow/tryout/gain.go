@@ -40,7 +40,7 @@ func (g *Gain) Interval() string {
 
 const (
 	// minGroups is the minimum number of independent groups of rows for computing a confidence
-	// interval. With a boolean label, it is also the minimum number of rows in each of the two
+	// interval. With a boolean label, it is also the minimum number of groups in each of the two
 	// classes.
 	minGroups = 5
 	// maxPeriods is the maximum number of time periods into which test rows are grouped for the
@@ -67,7 +67,7 @@ func (s scorer) gain(nodes []node, with, without []scores) *Gain {
 		interval.Aggregate = eval.RootMean
 	}
 	margin, ok := interval.Margin(rowsOf(with), rowsOf(without), groupings(s.data.Schema, nodes)...)
-	if ok {
+	if ok && hasEnoughGroups(s.data.Schema, nodes) {
 		g.Low = new(roundToMillionths(g.Value - margin))
 		g.High = new(roundToMillionths(g.Value + margin))
 	}
@@ -81,18 +81,23 @@ func rowsOf(perNode []scores) (rows []eval.RowScore) {
 	return rows
 }
 
-// groupings returns the ways in which the nodes' test rows may be correlated: by series, by row
-// owner and by period. Each grouping gives every row a group number, starting at 0.
+// groupings returns the ways in which the nodes' test rows may be correlated: by series, by the
+// schema's group, by row owner and by period. Each grouping gives every row a number, from 0.
 func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 	var rows []*record
 	for _, n := range nodes {
 		rows = append(rows, n.testRecords...)
 	}
-	all := [][]int32{denseIDs(len(rows), func(i int) int { return rows[i].series })}
+	all := [][]int32{denseIDs(len(rows), func(i int) int { return rows[i].series }),
+		denseIDs(len(rows), func(i int) int32 { return rows[i].group })}
 	if owner := columnOffset(s, func(c schemas.Column) bool { return c.Owner }); owner >= 0 {
-		// Group the rows by owner, such as a customer. A missing owner is stored as NaN, which
-		// never equals itself, so each row without an owner forms its own group.
-		all = append(all, denseIDs(len(rows), func(i int) float64 { return rows[i].row[owner] }))
+		// Group the rows by owner, such as a customer. Rows without one stay in their own groups.
+		all = append(all, denseIDs(len(rows), func(i int) [2]float64 {
+			if id := rows[i].row[owner]; !math.IsNaN(id) {
+				return [2]float64{id, -1}
+			}
+			return [2]float64{0, float64(rows[i].group)}
+		}))
 	}
 	times := slices.Compact(timesOf(rows))
 	if len(times) == 0 {

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/present/plot"
+	"choir.example/model/task"
 	"choir.example/simulate"
 )
 
@@ -22,11 +23,12 @@ var page = plot.MustPage(pageText)
 // WriteHTML writes the result as a self-contained HTML page.
 func (r *Result) WriteHTML(w io.Writer) error {
 	var charts []plot.Chart
+	metric := task.ByKind(r.BestModel.data.LabelKind()).Figures()[0].Title // the job's primary metric
 	for _, m := range r.Models {
 		if len(m.federatedCurve) == 0 {
 			continue // A model that trains in a single round has no learning curve to plot.
 		}
-		c := plot.Chart{Title: m.Name + ": " + r.metricTitle() + " on the validation rows",
+		c := plot.Chart{Title: m.Name + ": " + metric + " on the validation rows",
 			XLabel: "round", Marks: []plot.Mark{{X: float64(m.ReleasedRound), Text: "released"}},
 			Lines: []plot.Line{curve("federated", m.federatedCurve),
 				curve("pooled", m.pooledCurve)}}
@@ -72,12 +74,7 @@ func (r *Result) gainsChart() plot.Intervals {
 func (r *Result) columnsChart() plot.Intervals {
 	const maxShown = 10
 	c := plot.Intervals{Title: "degradation in " + r.metricTitle() + " when shuffled", Bars: true}
-	for _, column := range r.Importance[:min(len(r.Importance), maxShown)] {
-		// Omit columns with less than 1% of the highest importance, because their bars would be too
-		// short to see.
-		if column.Loss < r.Importance[0].Loss/100 {
-			break
-		}
+	for _, column := range r.mostImportant(maxShown, minShownImportance) {
 		c.Rows = append(c.Rows, plot.Interval{Name: column.Column, Value: column.Loss,
 			Text: format.Metric(column.Loss)})
 	}

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
 )
 
 // Importance is the permutation importance of a column (Breiman 2001): how much worse the metric
@@ -24,7 +26,7 @@ const maxRowsPerColumn, maxShuffledRows = 5000, 200_000
 // only one input.
 func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 	s := m.data.Schema
-	if s.Image != nil || m.data.LabelKind() == schemas.ID {
+	if !m.measuresImportance() {
 		return nil
 	}
 	columns := slices.DeleteFunc(slices.Clone(s.Columns), func(c schemas.Column) bool {
@@ -67,71 +69,37 @@ func rotated(rows []schemas.Row, from, to int) []schemas.Row {
 	return out
 }
 
-// Leak is a warning about possible label leakage, raised when a score is suspiciously good.
-type Leak struct {
-	Column  string `json:"column,omitempty"` // the column most likely to leak the label, if known
-	Warning string `json:"warning"`
+// minShownImportance is the fraction of the highest importance that a column needs to be shown.
+const minShownImportance = .01
+
+// mostImportant returns up to n columns that have at least the given fraction of the highest
+// importance.
+func (r *Result) mostImportant(n int, fraction float64) []Importance {
+	return slices.DeleteFunc(slices.Clone(r.Importance[:min(len(r.Importance), n)]),
+		func(c Importance) bool { return c.Loss < fraction*r.Importance[0].Loss })
 }
 
-const (
-	// Label leakage is suspected if a model's skill is at least this high. Skill is 0 for a
-	// constant prediction and 1 for a perfect one. A skill of 0.96 corresponds to an AUC of 0.98,
-	// or to 1/25 of the constant prediction's RMSE.
-	suspectSkill = .96
-	// Label leakage is also suspected if a very good model depends on a single column. "Very good"
-	// means that the model closes 90% of the gap between a constant prediction and a perfect one.
-	// "Depends" means that shuffling the column undoes 80% of that improvement.
-	dependentSkill, dependentShare = .9, .8
-)
-
-// readsOneText reports whether the only input is a text column. A model is then expected to rely on
-// that column.
-func readsOneText(s *schemas.Schema) bool {
-	inputs := slices.DeleteFunc(slices.Clone(s.Columns), func(c schemas.Column) bool {
-		return c.Name == s.Label || !c.Feature()
-	})
-	return len(inputs) == 1 && inputs[0].Kind == schemas.Text
+// ImportanceNote lists the most important inputs, or says why there are none.
+func (r *Result) ImportanceNote() string {
+	const maxShown = 5
+	var each []string
+	for _, c := range r.mostImportant(maxShown, minShownImportance) {
+		each = append(each, c.Column+" "+format.Metric(c.Loss))
+	}
+	switch {
+	case !r.BestModel.measuresImportance():
+		return "not measured for images and recommenders"
+	case each == nil:
+		return "none; the model is no worse when any one input is shuffled"
+	}
+	text := fmt.Sprintf("%s (degradation in %s when shuffled)", strings.Join(each, ", "),
+		r.metricTitle())
+	if r.Series == nil && !r.GainOverBaseline.clearlyAbove() {
+		text += "; possibly none matters, because the model does not clearly beat the baseline"
+	}
+	return text
 }
 
-// detectLeak returns a warning if the best model's score suggests label leakage, and otherwise nil.
-func (r *Result) detectLeak(nodes []node) *Leak {
-	m := r.BestModel
-	var plain []scores
-	for i := range nodes {
-		plain = append(plain, m.test(&nodes[i], m.constant(nodes[i].trainVal)))
-	}
-	gain, room := m.gain(nodes, m.servedScores, plain), metricsOf(r.task, plain...).primary()
-	if !gain.clearlyAbove() {
-		return nil
-	}
-	if !r.task.Figures()[0].Lower {
-		room = 1 - room
-	}
-	var top Importance
-	if len(r.Importance) > 0 && !readsOneText(m.data.Schema) {
-		top = r.Importance[0]
-	}
-	skill := gain.Value / room
-	if skill < suspectSkill && (skill < dependentSkill || top.Loss < dependentShare*gain.Value) {
-		return nil
-	}
-	text := fmt.Sprintf("%s %v is suspiciously good. ", r.metricTitle(), m.Federated)
-	if top.Column == "" {
-		return &Leak{Warning: text + "Check the data for label leakage and for duplicate rows."}
-	}
-	return &Leak{top.Column, text + fmt.Sprintf("The model relies most on column %s, which may leak "+
-		"the label. %s", top.Column, leakHint(m.data.Schema, top.Column))}
-}
-
-// leakHint returns advice for a column that may leak the label. It does not suggest ignoring the
-// only text column, because the model is expected to rely on it.
-func leakHint(s *schemas.Schema, column string) string {
-	texts := slices.DeleteFunc(slices.Clone(s.Columns),
-		func(c schemas.Column) bool { return c.Kind != schemas.Text })
-	if len(texts) == 1 && texts[0].Name == column {
-		return "Check whether the column contains duplicate texts, or texts written after the label " +
-			"was known."
-	}
-	return "If its value is not known at prediction time, move the column to the ignore list in the " +
-		"schema and try again with --schema."
+func (m *Model) measuresImportance() bool {
+	return m.data.Schema.Image == nil && m.data.LabelKind() != schemas.ID
 }

@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// record is a row together with its position in the input files, its node, its timestamp and its
-// time series.
+// record is a row together with its position in the input files, its node, its timestamp, its
+// time series and its group.
 type record struct {
 	row        schemas.Row
 	file, line int // index in Config.Files, and line number in that file
@@ -19,9 +19,11 @@ type record struct {
 	nodeKey string
 	time    float64 // NaN if the row has no time
 	series  int     // series number, from 1; 0 if the rows are not time series
+	group   int32   // see markGroups
+	start   float64 // the earliest time in the row's group, or NaN
 }
 
-// readRecords returns the rows of all files.
+// readRecords returns the rows of all files. With a label delay, it includes the unlabelled rows.
 func (c Config) readRecords() (all []*record, err error) {
 	when := columnOffset(c.Schema, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	for i, file := range c.Files {
@@ -47,8 +49,9 @@ func (c Config) readRecords() (all []*record, err error) {
 	if err != nil {
 		return nil, err
 	}
+	label := c.Schema.LabelPlace()
 	for i, r := range all {
-		if r.nodeKey = nodeKeys[i]; r.nodeKey == "" {
+		if r.nodeKey = nodeKeys[i]; r.nodeKey == "" && !math.IsNaN(r.row[label]) {
 			return nil, fmt.Errorf("%s:%d: column %s, which assigns the row to a node, is empty",
 				c.Files[0].Path, r.line, c.NodesBy)
 		}
@@ -60,6 +63,7 @@ func (c Config) readRecords() (all []*record, err error) {
 // c.Skipped.
 func (c Config) readRows(file File, each func(line int, row schemas.Row) error) error {
 	return c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
+		how.KeepOpen = c.Schema.LabelDelay != ""
 		s, err := format.Read(f, file.Path, c.Schema, how, each)
 		if s.NoOutcome > 0 {
 			s.Notes = append(s.Notes, fmt.Sprintf("skipped rows with no value for the label %s: %d in %s",

@@ -84,8 +84,8 @@ type predictFunc func(x, outputs []float32)
 func (p predictFunc) Predict(x, outputs []float32) { p(x, outputs) }
 
 // addRows adds the scores of a batch to sh. The label must not be boolean. A row's score is its
-// contribution to the primary metric: whether the class is correct, the squared error, or the NDCG
-// of the true item.
+// contribution to the primary metric: whether the class is correct, its cross entropy, the squared
+// error, or the NDCG of the true item.
 func (s scorer) addRows(sh *scores, outputs, y []float32) {
 	for i := range y {
 		one := s.task.Measure(outputs[i*s.outputs:][:s.outputs], y[i:i+1])

@@ -32,21 +32,23 @@ type Split struct {
 	SkippedNodes []string `json:"unjudged_nodes,omitempty"`
 }
 
-// splitRows divides each node's rows into the training, validation and test splits.
+// splitRows divides each node's rows into the training, validation and test splits. A group's rows
+// share their split, even across nodes. A group is among the newest only if all its rows are.
 func (f *fleet) splitRows(s *schemas.Schema, shards []shard, rng *rand.Rand) {
 	d := &dataset.Dataset{Schema: s, Tables: s.Tables()}
 	f.data = d
 	cuts := f.testSplit.timeCutoffs(s, shards)
 	var all []schemas.Row
+	inTest, inValidation := heldOut{}, heldOut{}
 	for i, h := range shards {
 		n := node{name: h.name}
 		if cuts == nil {
-			n.trainVal, n.testRecords = holdOut(s, h.records, rng)
+			n.trainVal, n.testRecords = inTest.split(s, h.records, rng)
 		} else {
-			isNewest := func(r *record) bool { return r.time >= cuts[i] }
+			isNewest := func(r *record) bool { return r.start >= cuts[i] }
 			n.trainVal, n.testRecords = partitionRecords(h.records, isNewest)
 		}
-		train, validation := holdOut(s, n.trainVal, rng)
+		train, validation := inValidation.split(s, n.trainVal, rng)
 		if len(train) == 0 || len(n.testRecords) == 0 {
 			f.testSplit.SkippedNodes = append(f.testSplit.SkippedNodes, n.name)
 		}
@@ -85,9 +87,20 @@ func partitionRecords(records []*record, takes func(*record) bool) (kept, taken 
 	return kept, taken
 }
 
-// holdOut randomly holds out the fraction 1/holdoutEvery of the records, stratified by class.
-func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken []*record) {
-	order := slices.Clone(records)
+// heldOut records whether each group is held out. It has no entry for an undecided group.
+type heldOut map[int32]bool
+
+// split randomly holds out the fraction 1/holdoutEvery of the undecided groups, stratified by the
+// class of their first rows.
+func (h heldOut) split(
+	s *schemas.Schema, records []*record, rng *rand.Rand,
+) (kept, taken []*record) {
+	var order []*record
+	for _, r := range records {
+		if _, decided := h[r.group]; !decided {
+			h[r.group], order = false, append(order, r)
+		}
+	}
 	rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	kind, at := s.LabelColumn().Kind, s.LabelPlace()
 	if kind == schemas.Boolean || kind == schemas.Category {
@@ -95,12 +108,11 @@ func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken 
 			return cmp.Compare(a.row[at], b.row[at])
 		})
 	}
-	aside := map[*record]bool{}
-	// Start at index 1 or later, so that a node with only one row keeps that row for training.
+	// Start at index 1 or later, so that a node with only one group keeps that group for training.
 	for i := 1 + rng.IntN(holdoutEvery-1); i < len(order); i += holdoutEvery {
-		aside[order[i]] = true
+		h[order[i].group] = true
 	}
-	return partitionRecords(records, func(r *record) bool { return aside[r] })
+	return partitionRecords(records, func(r *record) bool { return h[r.group] })
 }
 
 // timeCutoffs returns, for each node, the time at which its test rows start. It returns nil if the
@@ -118,7 +130,7 @@ func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) 
 	cal, rows := calendarOf(s), 0
 	var each [][]float64
 	for _, h := range shards {
-		each, rows = append(each, timesOf(h.records)), rows+len(h.records)
+		each, rows = append(each, startsOf(h.records)), rows+len(h.records)
 	}
 	all := slices.Sorted(slices.Values(slices.Concat(each...)))
 	if 2*len(all) < rows {
@@ -146,10 +158,19 @@ func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) 
 }
 
 // timesOf returns the records' times in ascending order, skipping records without a time.
-func timesOf(records []*record) (times []float64) {
+func timesOf(records []*record) []float64 {
+	return sortedTimes(records, func(r *record) float64 { return r.time })
+}
+
+// startsOf is like timesOf, but gives each record the start of its group.
+func startsOf(records []*record) []float64 {
+	return sortedTimes(records, func(r *record) float64 { return r.start })
+}
+
+func sortedTimes(records []*record, timeOf func(*record) float64) (times []float64) {
 	for _, r := range records {
-		if !math.IsNaN(r.time) {
-			times = append(times, r.time)
+		if t := timeOf(r); !math.IsNaN(t) {
+			times = append(times, t)
 		}
 	}
 	slices.Sort(times)

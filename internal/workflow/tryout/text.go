@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 )
 
@@ -32,6 +33,15 @@ func (r *Result) SplitNotes() (all []string) {
 	case t.Column != "":
 		all = append(all, fmt.Sprintf("The test rows were chosen at random, because column %s has too "+
 			"few distinct times to hold out the newest rows.", t.Column))
+	}
+	s := r.BestModel.data.Schema
+	if k := schemas.GroupIndex(s); k >= 0 {
+		all = append(all, fmt.Sprintf("Rows with the same %s share their split.", s.Columns[k].Name))
+	}
+	if r.Rows.Immature > 0 {
+		all = append(all, fmt.Sprintf("Rows whose label is not final yet (%d) are left out: they are "+
+			"less than %s older than their file's newest row, or have no time.", r.Rows.Immature,
+			s.LabelDelay))
 	}
 	if r.Split.RowsWithoutTime > 0 {
 		all = append(all, fmt.Sprintf("Rows without a time (%d) are treated as older than the test rows.",

@@ -72,7 +72,7 @@ func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model,
 	if err := t.personalise(outer); err != nil {
 		return nil, err
 	}
-	m := t.evaluate(labelTask)
+	m := t.evaluate(comparisonTask(labelTask, t.data))
 	m.candidate, m.Job = one, t.job
 	return m, nil
 }

@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/data/validate"
 	"choir.example/internal/job"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/workflow/tryout/leakage"
 	"choir.example/model/task"
 	"choir.example/simulate"
 )
@@ -56,10 +57,18 @@ type Group struct {
 // Result is the outcome of Run. Scripts depend on its JSON encoding.
 type Result struct {
 	Label string `json:"label"`
-	Rows  struct {
+	// Positive lists the values that make a boolean label true, unless any value does (Filled).
+	Positive []string `json:"positive,omitempty"`
+	Filled   bool     `json:"filled,omitempty"`
+	// Unit is the unit of a label that is a duration, and Since the column at which it starts.
+	Unit  string `json:"unit,omitempty"`
+	Since string `json:"since,omitempty"`
+
+	Rows struct {
 		Train      int `json:"train"`
 		Validation int `json:"validation"`
 		Test       int `json:"test"`
+		Immature   int `json:"immature,omitempty"` // left out because of the label delay
 	} `json:"rows"`
 	Nodes   int    `json:"nodes"`
 	NodesBy string `json:"nodes_by,omitempty"`
@@ -89,6 +98,8 @@ type Result struct {
 	// Importance lists the columns that the best model relies on, most important first.
 	Importance []Importance `json:"importance,omitempty"`
 	Leak       *Leak        `json:"leak,omitempty"`
+	// OpenRows is the comparison with open rows. It precedes Run, so the caller sets it.
+	OpenRows *leakage.Report `json:"open_rows,omitempty"`
 	// Groups is set only if Config.NodesBy is set. It lists all nodes, including those with too few
 	// rows to be evaluated.
 	Groups    []Group `json:"-"`
@@ -170,6 +181,8 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	r.nodePerFile, r.Split, r.Series = len(c.Files) > 1, f.testSplit, f.series
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation, r.Groups = len(f.data.ValidationRows), f.groups
+	r.Rows.Immature = f.immature
+	r.describeLabel(c)
 	var failures []error
 	for _, one := range candidates(f.data) {
 		m, err := runTrial(ctx, c, f, one)

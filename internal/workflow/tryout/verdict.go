@@ -132,6 +132,9 @@ func (r *Result) Reason() string {
 	}
 	trivial := against("%v for the baseline", r.Baseline, r.GainOverBaseline)
 	switch {
+	case r.Outcome == tooFewRows && schemas.GroupIndex(r.BestModel.data.Schema) >= 0:
+		return fmt.Sprintf("The test rows must have at least %d groups, and the AUC needs that many of "+
+			"each class. Try again with more rows.", minGroups)
 	case r.Outcome == tooFewRows && r.Metric == "auc":
 		return fmt.Sprintf("The AUC needs at least %d test rows of each class, on nodes that have both "+
 			"classes. Try again with more rows.", minGroups)

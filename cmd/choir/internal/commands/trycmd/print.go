@@ -41,6 +41,9 @@ func (c *Command) print(
 // printResult prints the comparison as a table, followed by the verdict.
 func printResult(w io.Writer, r *tryout.Result) error {
 	fmt.Fprintln(w, r.Summary())
+	if note := r.LabelNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
 	for _, sentence := range r.SplitNotes() {
 		fmt.Fprintln(w, sentence)
 	}
@@ -65,7 +68,14 @@ func printResult(w io.Writer, r *tryout.Result) error {
 	if note := r.SharedNote(); note != "" {
 		fmt.Fprintln(w, note)
 	}
+	fmt.Fprintf(w, "most important inputs: %s\n", r.ImportanceNote())
+	if r.OpenRows != nil {
+		fmt.Fprintf(w, "target leakage: %s\n", r.OpenRows.Summary())
+	}
 	fmt.Fprintln(w)
+	if note := r.RareClassNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
 	if note := r.EncoderNote(); note != "" {
 		fmt.Fprintln(w, note)
 	}

@@ -24,6 +24,7 @@ import (
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/tryout"
+	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // Command implements `choir try`.
@@ -32,6 +33,7 @@ type Command struct {
 	Files   []string `arg:"" name:"file" help:"One data file per shop, or a directory of such files: CSV, JSON lines, Parquet or .xlsx, optionally gzipped. A directory of Parquet parts counts as one file." type:"path"`
 	Label   string   `help:"The column to predict. Default: inferred from the files." placeholder:"COLUMN"`
 	NodesBy string   `help:"With a single file: the column that assigns each row to a node, such as the shop. choir up later starts these nodes too, unless the column's values identify people. Default: assign rows to 10 nodes at random." placeholder:"COLUMN"`
+	Open    []string `help:"A file of open rows, whose outcome is not known yet. Inputs that they lack or hold constant are excluded. Can be repeated. Default: the rows without a label." placeholder:"FILE" type:"path" sep:"none"`
 	Out     string   `help:"Write the output files to DIR. Default: NAME-try for one input called NAME, and shops-try for several inputs." placeholder:"DIR"`
 	Force   bool     `help:"Overwrite the files of an earlier run."`
 	Schema  string   `help:"Use this schema, such as a corrected draft, instead of inferring one." placeholder:"FILE" type:"path"`
@@ -66,6 +68,9 @@ docs/reference/try.md explains the metrics and the keys of -o json.
 Format options, such as --separator, apply to all files. Options that you do not set are detected
 for each file.
 
+Columns that are filled in only after the outcome make a model look better than it is. To find
+them, the command compares the labelled rows with open rows: those without a label, or --open FILE.
+
 With --encoder, a pretrained model encodes the text columns. It is downloaded once, and the results
 also compare it with hashed n-grams; see docs/how-to/encoder.md.
 
@@ -88,9 +93,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	chain, err := rowsfile.DraftShared(t, shops, rowsfile.SchemaSource{Format: c.Format,
-		Flags: &c.Flags, Schema: c.Schema, DraftFlags: c.DraftFlags, Encoder: c.Encoder,
-		Out: out.Path(""), Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
+	chain, openRows, err := c.draft(t, shops, out)
 	if err != nil {
 		return err
 	}
@@ -101,6 +104,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	r.OpenRows = openRows
 	if chain.PersonalNodes {
 		fmt.Fprintf(t.Err, "note: column %s seems to identify people, so choir up will start one node "+
 			"for the whole file. Otherwise, each person's identifier would appear in %s, and the audit "+
@@ -118,6 +122,20 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	return c.print(t, out, r, chain.Shops)
+}
+
+// draft infers or reads the schema, and checks its inputs for target leakage.
+func (c *Command) draft(
+	t *cli.Terminal, shops []shopsfile.Shop, out rowsfile.Output,
+) (chain *rowsfile.SharedDraft, openRows *leakage.Report, err error) {
+	chain, err = rowsfile.DraftShared(t, shops, rowsfile.SchemaSource{Format: c.Format,
+		Flags: &c.Flags, Schema: c.Schema, DraftFlags: c.DraftFlags, Encoder: c.Encoder,
+		Out: out.Path(""), Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true},
+		Review: func(d *infer.Draft, shops []shopsfile.Shop) (err error) {
+			openRows, err = c.checkLeakage(t, d, shops)
+			return err
+		}})
+	return chain, openRows, err
 }
 
 // findShops returns the shops that the file arguments define, and prints their names.
@@ -215,6 +233,7 @@ func writeFiles(out rowsfile.Output, chain *rowsfile.SharedDraft, r *tryout.Resu
 	files := []string{shopsfile.Schema, shopsfile.Job, reportFile, shopsfile.Name}
 	undo := out.Rollback(files...)
 	job := r.BestModel.JobFile(names.Display(shopsfile.ModelName(r.Label)), shopsfile.Schema)
+	job = append(job, r.BacktestKey()...)
 	for i, body := range [][]byte{chain.Text, job, names.ShowHTML(report.Bytes()), shops} {
 		if err := out.WriteIfChanged(files[i], body); err != nil {
 			undo()

@@ -1,0 +1,275 @@
+package leakage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/schemas"
+)
+
+func write(t *testing.T, text string) File {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "rows")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return File{Path: path}
+}
+
+// draft returns a draft with the time column "at", the label y, and the given other columns.
+func draft(t *testing.T, columns string) *infer.Draft {
+	t.Helper()
+	s := &schemas.Schema{}
+	err := yamlfile.Decode("schema", []byte(`{name: s, unit: row, label: y, grow: true, columns: [
+		{name: at, kind: time}, {name: y, kind: boolean}, `+columns+`]}`), s)
+	s.Complete()
+	if err := errors.Join(err, s.Validate()); err != nil {
+		t.Fatal(err)
+	}
+	return &infer.Draft{Schema: s, Notes: map[string]string{}}
+}
+
+func review(t *testing.T, d *infer.Draft, c Config) *Report {
+	t.Helper()
+	r, err := Review(d, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// order is a generated row. There are ten per day, from three shops.
+type order struct {
+	*rand.Rand
+	i    int
+	open bool
+}
+
+func (o order) at() time.Time {
+	return time.Date(2025, 6, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(o.i) * 144 * time.Minute)
+}
+func (o order) chance(p float64) bool        { return o.Float64() < p }
+func (o order) oneOf(words ...string) string { return words[o.IntN(len(words))] }
+
+func when[T any](condition bool, yes, no T) T {
+	if condition {
+		return yes
+	}
+	return no
+}
+
+// export returns n rows with the columns at, y, kg and x. Open rows have no label.
+func export(seed uint64, n int, isOpen func(i int) bool, x func(order) any) string {
+	rng, text := rand.New(rand.NewPCG(seed, 1)), []byte("at,y,kg,x\n")
+	for i := range n {
+		o := order{rng, i, isOpen(i)}
+		text = fmt.Appendf(text, "%s,%s,%d,%v\n", o.at().Format(time.DateTime),
+			when(o.open, "", o.oneOf("yes", "no")), rng.IntN(50), x(o))
+	}
+	return string(text)
+}
+
+const (
+	kg       = `{name: kg, kind: numeric, max: 50}`
+	number   = kg + `, {name: x, kind: numeric, max: 9999}`
+	category = kg + `, {name: x, kind: category, categories: [a, b]}`
+)
+
+func from(first int) func(int) bool { return func(i int) bool { return i >= first } }
+func scattered(i int) bool          { return i%10 == 3 }
+
+func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
+	for name, c := range map[string]struct {
+		columns string
+		rows    int            // default: 2000
+		isOpen  func(int) bool // default: the newest fifth
+		x       func(order) any
+		late    bool
+	}{
+		"empty": {late: true, columns: category,
+			x: func(o order) any { return when(o.open, "", o.oneOf("a", "b")) }},
+		"a missing word": {late: true, columns: number,
+			x: func(o order) any { return when[any](o.open, o.oneOf("NULL", ""), o.IntN(9)) }},
+		"a rare refund": {late: true, columns: number, x: func(o order) any {
+			return when[any](o.open, o.oneOf("0.00", "0"), when(o.chance(.05), 1+o.IntN(99), 0))
+		}},
+		"a value that some labelled rows have": {late: true, columns: category,
+			x: func(o order) any { return when(o.open, "a", o.oneOf("a", "b")) }},
+		"several statuses": {late: true, columns: category, isOpen: scattered, x: func(o order) any {
+			return when(o.open || o.chance(.003), o.oneOf("sent", "lost", "billed", "new"), "a")
+		}},
+		"filled in a third of the open rows": {late: true, columns: number, isOpen: scattered,
+			x: func(o order) any { return when[any](o.open && o.chance(.67), "", o.IntN(9)) }},
+		"the month of delivery": {late: true, columns: number,
+			x: func(o order) any { return when[any](o.open, "", int(o.at().Month())) }},
+		"also empty in the newest labelled rows": {late: true, columns: number,
+			x: func(o order) any { return when[any](o.i >= 1540, "", o.IntN(9)) }},
+		"late and introduced": {late: true, columns: number, isOpen: scattered,
+			x: func(o order) any { return when[any](o.open || o.i < 600, "", o.IntN(9)) }},
+		"twelve open rows": {late: true, columns: number, isOpen: from(1988),
+			x: func(o order) any { return when[any](o.open, "", o.IntN(9)) }},
+
+		"a new month": {columns: category, isOpen: from(1830),
+			x: func(o order) any { return o.at().Month() }},
+		"months that are partly in order": {columns: category, x: func(o order) any {
+			return when(o.open, "dec", when(o.i < 400, "may", o.oneOf("sep", "oct", "nov")))
+		}},
+		"a year that has just begun": {columns: number, rows: 2500, isOpen: from(2170),
+			x: func(o order) any { return o.at().Year() }},
+		"one weekday": {columns: category, isOpen: from(1990),
+			x: func(o order) any { return o.at().Weekday() }},
+		"no promotion": {columns: category,
+			x: func(o order) any { return when(o.i/200%4 == 3 && !o.open && o.chance(.4), "a", "") }},
+		"a promotion": {columns: number,
+			x: func(o order) any { return when(o.open || o.i/150 == 4, 1, 0) }},
+		"discontinued": {columns: number,
+			x: func(o order) any { return when[any](o.i >= 1400, "", o.IntN(9)) }},
+		"introduced": {columns: number,
+			x: func(o order) any { return when[any](o.i < 1400, "", o.IntN(9)) }},
+		"a rare flag in few rows": {columns: number, isOpen: from(1960),
+			x: func(o order) any { return when(!o.open && o.chance(.05), 1, 0) }},
+		"drift": {columns: category,
+			x: func(o order) any { return when(o.chance(when(o.open, .8, .5)), "a", "b") }},
+		"new ids": {columns: category, isOpen: from(1990), x: func(o order) any { return o.i }},
+		"mostly empty anyway": {columns: number,
+			x: func(o order) any { return when[any](o.chance(.97), "", o.IntN(9)) }},
+	} {
+		if c.isOpen == nil {
+			c.isOpen = from(1600)
+		}
+		for seed := range uint64(5) {
+			d, file := draft(t, c.columns), write(t, export(seed, cmp.Or(c.rows, 2000), c.isOpen, c.x))
+			r := review(t, d, Config{Files: []File{file}})
+			want := when(c.late, []string{"x"}, nil)
+			if !r.Checked || !slices.Equal(d.Schema.Ignore, want) || len(r.Excluded) != len(want) {
+				t.Errorf("%s, seed %d: %+v", name, seed, r)
+			}
+		}
+	}
+}
+
+func lateX(o order) any { return when[any](o.open, "", o.IntN(9)) }
+
+func TestKeepAndAFixedSchemaOnlyWarn(t *testing.T) {
+	files := []File{write(t, export(1, 500, from(400), lateX))}
+	for _, c := range []Config{{Files: files, Keep: []string{"X"}}, {Files: files, Fixed: true}} {
+		d := draft(t, number)
+		r := review(t, d, c)
+		if len(d.Schema.Ignore) > 0 || r.Excluded != nil || len(r.Warnings()) != 1 ||
+			!strings.Contains(r.Summary(), "but kept") {
+			t.Errorf("%+v", r)
+		}
+	}
+}
+
+func TestTooFewOpenRowsAreNotChecked(t *testing.T) {
+	for first, want := range map[int]string{500: "no open rows to check", 497: "too few open rows"} {
+		files := []File{write(t, export(1, 500, from(first), lateX))}
+		r := review(t, draft(t, number), Config{Files: files})
+		if r.Checked || r.Excluded != nil || !strings.HasPrefix(r.Summary(), want) {
+			t.Errorf("%+v: %s", r, r.Summary())
+		}
+	}
+}
+
+func TestOpenFiles(t *testing.T) {
+	files := []File{write(t, export(1, 500, from(500), lateX))}
+	lines := func(header, pattern string) []File {
+		for i := range 40 {
+			header += fmt.Sprintf(pattern+"\n", i)
+		}
+		return []File{write(t, header)}
+	}
+	for name, open := range map[string][]File{
+		"no label and no x": lines("At;KG\n", "2026-01-01;%d"),
+		"a label":           lines("y,x,kg,at,more\n", "yes,pending,%d,2026-01-01,1"),
+		"JSON":              lines("", `{"kg": %d, "x": null, "at": "2026-01-01"}`),
+	} {
+		r := review(t, draft(t, number), Config{Files: files, Open: open})
+		if columnsOf(r.Excluded) != "x" || r.Rows != 40 || r.LacksTime != "" {
+			t.Errorf("%s: %+v", name, r)
+		}
+	}
+	r := review(t, draft(t, number), Config{Files: files, Open: lines("kg\n", "%d")})
+	if r.LacksTime != "at" || len(r.Warnings()) != 1 {
+		t.Errorf("no time: %+v", r)
+	}
+	for want, open := range map[error][]File{ErrOtherFile: lines("a,b\n", "1,%d"),
+		ErrNoInputs: lines("at,b\n", "2026-01-01,%d")} {
+		if _, err := Review(draft(t, number), Config{Files: files, Open: open}); !errors.Is(err, want) {
+			t.Errorf("%v, want %v", err, want)
+		}
+	}
+}
+
+// One of three shops never fills x.
+func TestAColumnThatFollowsTheShop(t *testing.T) {
+	never := func(order) any { return "" }
+	shops := func(open ...int) Config {
+		return Config{Files: []File{write(t, export(1, 500, from(500-open[0]), never)),
+			write(t, export(2, 500, from(500-open[1]), lateX)),
+			write(t, export(3, 500, from(500-open[2]), lateX))}}
+	}
+	unknown := shops(0, 0, 0)
+	unknown.Open = []File{write(t, export(4, 100, from(0), never))}
+	for _, c := range []Config{shops(100, 0, 0), unknown} {
+		if r := review(t, draft(t, number), c); columnsOf(r.Explained) != "x" {
+			t.Errorf("open rows of that shop: %+v", r)
+		}
+	}
+	if r := review(t, draft(t, number), shops(100, 100, 100)); columnsOf(r.Excluded) != "x" {
+		t.Errorf("open rows of all shops: %+v", r)
+	}
+}
+
+func TestSuggestedDates(t *testing.T) {
+	due := func(o order) string { return o.at().AddDate(0, 0, 3).Format(time.DateOnly) }
+	for name, c := range map[string]struct {
+		x     func(order) any
+		input bool
+	}{
+		"promised": {func(o order) any { return due(o) }, true},
+		"shipped":  {func(o order) any { return when(o.open && o.chance(.6), "", due(o)) }, false},
+		"approved": {func(o order) any { return when(o.open && o.chance(.08), "", due(o)) }, false},
+		"epoch":    {func(o order) any { return when(o.open, "1970-01-01", due(o)) }, false},
+	} {
+		d := draft(t, kg)
+		d.Schema.Ignore = []string{"x"}
+		d.Ignored = []infer.Ignored{{Name: "x", As: &schemas.Column{Name: "x", Since: "at", Max: 9}}}
+		r := review(t, d, Config{Files: []File{write(t, export(1, 2000, scattered, c.x))}})
+		isInput := schemas.ColumnIndex(d.Schema, "x") >= 0
+		if isInput != c.input || isInput != (r.Added != nil) || isInput != (r.Excluded == nil) ||
+			isInput != (len(d.Ignored) == 0) || !isInput && d.Ignored[0].As != nil {
+			t.Errorf("%s: %+v, %+v", name, r, d.Ignored)
+		}
+	}
+}
+
+func TestAnOrdersLaterLinesAreNotOpenRows(t *testing.T) {
+	text := "order,at,y,kg\n"
+	for i := range 100 {
+		text += fmt.Sprintf("%d,2026-01-01,yes,%d\n%[1]d,,,\n", i, i%50)
+	}
+	d := draft(t, `{name: order, group: true}, `+kg)
+	if r := review(t, d, Config{Files: []File{write(t, text)}}); r.Rows != 0 {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestALateKeyColumnStaysInTheKey(t *testing.T) {
+	d := draft(t, kg+`, {name: x, kind: category, categories: [a], key: true}`)
+	review(t, d, Config{Files: []File{write(t, export(1, 500, from(400), lateX))}})
+	if x := d.Schema.Columns[3]; x.Feature() || !x.Key {
+		t.Errorf("%+v", x)
+	}
+}

@@ -1,0 +1,108 @@
+package leakage
+
+import (
+	"fmt"
+	"strings"
+
+	"choir.example/internal/present/format"
+)
+
+// Report is the result of Review. Scripts depend on its JSON encoding.
+type Report struct {
+	Rows    int  `json:"rows"`    // number of open rows; the rows of a group count once
+	Checked bool `json:"checked"` // false if there were too few open rows
+	// Excluded lists the late columns that are not inputs. Kept lists those that the user kept.
+	Excluded []Finding `json:"excluded,omitempty"`
+	Kept     []Finding `json:"kept,omitempty"`
+	// Explained lists the inputs that differ in open rows, but follow the calendar or the shop.
+	Explained []Finding `json:"explained,omitempty"`
+	Added     []string  `json:"added,omitempty"`      // dates that became inputs
+	LacksTime string    `json:"lacks_time,omitempty"` // the time column, if open rows lack it
+
+	group string // the group column, if any
+	fixed bool   // see Config.Fixed
+}
+
+// Finding says how a column differs between open and labelled rows.
+type Finding struct {
+	Column string `json:"column"`
+	Reason string `json:"reason"`
+}
+
+// fewOpenRows is the number of open rows below which the check often misses a late column that is
+// rarely filled, such as a refund.
+const fewOpenRows = 100
+
+// Summary says what was checked, and names the late columns.
+func (r *Report) Summary() string {
+	rows := format.Count(r.Rows, "open row")
+	if r.group != "" {
+		rows += " (one per " + r.group + ")"
+	}
+	switch {
+	case r.Rows == 0:
+		return "no open rows to check; pass --open FILE with rows whose outcome is not known yet"
+	case !r.Checked:
+		return fmt.Sprintf("too few open rows to check: %s; pass --open FILE with at least %d", rows,
+			minOpenRows)
+	}
+	text := "checked " + rows
+	if r.Excluded != nil {
+		text += "; excluded as known only afterwards: " + columnsOf(r.Excluded)
+	}
+	if r.Kept != nil {
+		text += "; known only afterwards but kept, so the metrics may be too good: " + columnsOf(r.Kept)
+	}
+	if r.LacksTime != "" {
+		text += "; they lack the time column " + r.LacksTime
+	} else if r.Excluded == nil && r.Kept == nil {
+		text += " and found no input that is known only afterwards"
+	}
+	if r.Rows < fewOpenRows {
+		text += "; so few rows can miss a column that is rarely filled"
+	}
+	return text
+}
+
+// Warnings returns the findings that the user should act on.
+func (r *Report) Warnings() (all []string) {
+	if r.LacksTime != "" {
+		all = append(all, fmt.Sprintf("open rows lack the time column %s, so predictions will lack the "+
+			"inputs that are derived from it; export it, or choose an earlier date with --time",
+			r.LacksTime))
+	}
+	fix := "remove --keep"
+	if r.fixed {
+		fix = "move the column to the schema's ignore list"
+	}
+	for _, f := range r.Kept {
+		all = append(all, fmt.Sprintf("column %s seems to be known only afterwards: %s; unless "+
+			"predictions will have it, %s", f.Column, f.Reason, fix))
+	}
+	return all
+}
+
+// Notes explains each decision about a column, and how to override it.
+func (r *Report) Notes() (all []string) {
+	for _, f := range r.Excluded {
+		all = append(all, fmt.Sprintf("excluded column %s, which is known only afterwards: %s; to use "+
+			"it anyway, pass --keep %q", f.Column, f.Reason, f.Column))
+	}
+	for _, f := range r.Explained {
+		all = append(all, fmt.Sprintf("column %s stays an input, because it follows the calendar or "+
+			"the shop, although %s; if it is known only afterwards, ignore it", f.Column, f.Reason))
+	}
+	for _, name := range r.Added {
+		all = append(all, fmt.Sprintf("the time until %s is an input, because open rows have this "+
+			"date; if it is known only afterwards, pass --ignore %[1]q", name))
+	}
+	return all
+}
+
+func columnsOf(findings []Finding) string {
+	var names []string
+	for _, f := range findings {
+		names = append(names, f.Column)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,172 @@
+package leakage
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/readers/parse"
+	"choir.example/internal/data/schemas"
+)
+
+// table holds the rows to compare. It has only the first row of each group, because an order's
+// lines are not independent evidence, and later lines may leave the order's fields empty.
+type table struct {
+	// The columns that are read. The last three are nil if there is no such column.
+	inputs            []*column
+	label             *column
+	time, group, shop *column
+	all               []*column
+
+	labelled []*row // in time order, or in file order if there are no times
+	byShop   []*row // the labelled rows of one shop after another, in file order
+	open     []*row
+}
+
+// column is a column of the files. Its distinct values are numbered, and `empty` is the first.
+type column struct {
+	schemas.Column
+	at      int // index in a row's values
+	values  []string
+	numbers map[string]int32
+}
+
+const empty = 0
+
+type row struct {
+	values []int32
+	time   float64 // NaN if unknown
+	shop   string  // empty if unknown
+}
+
+// readTable reads the labelled and the open rows.
+func readTable(s *schemas.Schema, inputs []schemas.Column, c Config) (*table, error) {
+	t := &table{}
+	for _, input := range inputs {
+		t.inputs = append(t.inputs, t.add(input))
+	}
+	t.label = t.add(*s.LabelColumn())
+	for _, own := range s.Columns {
+		switch {
+		case own.Kind == schemas.Time:
+			t.time = t.add(own)
+		case own.Group:
+			t.group = t.add(own)
+		}
+	}
+	if c.NodesBy != "" {
+		t.shop = t.add(schemas.Column{Name: c.NodesBy, Kind: schemas.Category})
+	}
+	for _, file := range c.Files {
+		err := t.read(file, s, func(r *row) {
+			r.shop = cmp.Or(r.shop, file.Path)
+			if t.label.Filled || r.values[t.label.at] != empty {
+				t.labelled = append(t.labelled, r)
+			} else if len(c.Open) == 0 {
+				t.open = append(t.open, r)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, file := range c.Open {
+		if err := t.read(file, s, func(r *row) { t.open = append(t.open, r) }); err != nil {
+			return nil, err
+		}
+	}
+	t.byShop = slices.Clone(t.labelled)
+	slices.SortStableFunc(t.byShop, func(a, b *row) int { return cmp.Compare(a.shop, b.shop) })
+	slices.SortStableFunc(t.labelled, func(a, b *row) int { return cmp.Compare(a.time, b.time) })
+	return t, nil
+}
+
+func (t *table) add(c schemas.Column) *column {
+	added := &column{c, len(t.all), []string{""}, map[string]int32{"": empty}}
+	t.all = append(t.all, added)
+	return added
+}
+
+// read calls `each` for the first row of every group in a file.
+func (t *table) read(file File, s *schemas.Schema, each func(*row)) error {
+	probes := make([]*parse.Probe, len(t.all))
+	for k := range probes {
+		probes[k] = readers.NewParser(file.How).NewProbe(false)
+	}
+	seen := map[[2]string]bool{}
+	return readCells(file, s, t.all, func(cells []string) {
+		r := &row{values: make([]int32, len(cells)), time: math.NaN()}
+		if t.time != nil {
+			r.time = timeOf(probes[t.time.at], cells[t.time.at])
+		}
+		for k, c := range t.all {
+			r.values[k] = c.number(c.canonical(probes[k], cells[k], r.time))
+		}
+		if t.shop != nil {
+			r.shop = t.shop.values[r.values[t.shop.at]]
+		}
+		if t.group != nil && r.values[t.group.at] != empty {
+			key := [2]string{t.group.values[r.values[t.group.at]]}
+			if t.group.Owner && t.time != nil { // a customer can have both closed and open orders
+				key[1] = strings.Clone(cells[t.time.at])
+			}
+			if seen[key] {
+				return
+			}
+			seen[key] = true
+		}
+		each(r)
+	})
+}
+
+// Dates are reduced to these values. A date before the row's time is a placeholder such as
+// 1970-01-01, unless labelled rows have such dates too.
+const anyDate, earlierDate = "a date", "an earlier date"
+
+// canonical returns the same text for cells that mean the same, also in files of different formats.
+// `start` is the row's time.
+func (c *column) canonical(p *parse.Probe, text string, start float64) string {
+	const day = 24 * 60 * 60
+	var x [1]float64
+	switch isDate := c.Kind == schemas.Time || c.Since != ""; {
+	case p.IsMissing(text), schemas.IsEmptyCell(&c.Column, text),
+		schemas.IsMissingWord(text) && c.Kind == schemas.Category &&
+			!slices.Contains(c.Categories, text):
+		return ""
+	case c.Since != "" && timeOf(p, text) < start-day:
+		return earlierDate
+	case isDate && strings.ContainsFunc(text, unicode.IsDigit):
+		return anyDate
+	case c.Kind == schemas.Boolean && schemas.FromText(&c.Column, text, x[:]) == nil:
+		return strconv.FormatFloat(x[0], 'f', -1, 64)
+	case c.Kind == schemas.Numeric:
+		if number, err := p.Number(text); err == nil && schemas.ParseNumber(number, &x[0]) == nil {
+			return strconv.FormatFloat(x[0], 'f', -1, 64)
+		}
+	}
+	return schemas.WithoutPoint(schemas.Folded(text))
+}
+
+func (c *column) number(value string) int32 {
+	n, known := c.numbers[value]
+	if !known {
+		n, value = int32(len(c.values)), strings.Clone(value)
+		c.values, c.numbers[value] = append(c.values, value), n
+	}
+	return n
+}
+
+var timeSchema = &schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Time}}, Label: "-"}
+
+// timeOf parses a time. It returns NaN if the text is not one.
+func timeOf(p *parse.Probe, text string) float64 {
+	var x [1]float64
+	if p.Read(timeSchema, text, x[:]) != nil {
+		return math.NaN()
+	}
+	return x[0]
+}
