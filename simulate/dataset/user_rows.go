@@ -7,8 +7,10 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 )
 
@@ -37,6 +39,12 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			return nil, err
 		}
 	}
+	immature, note := datasets.Immature(schema, slices.Concat(found.all, found.test))
+	found.all, lines = without(immature, found.all, lines)
+	found.test, testLines = without(immature, found.test, testLines)
+	if note != "" && l.Doubtful != nil {
+		l.Doubtful(s.Path, validate.Skipped{Warnings: []string{s.Path + ": " + note}})
+	}
 	if s.By != "" {
 		if found.owners, found.names, err = own.owners(s.Path, s.By, lines, nil); err != nil {
 			return nil, err
@@ -59,6 +67,17 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	}
 	d.Digests = digests
 	return d, nil
+}
+
+// without removes rows, together with their line numbers.
+func without(drop func(schemas.Row) bool, rows []schemas.Row, lines []int) ([]schemas.Row, []int) {
+	n := 0
+	for i, row := range rows {
+		if !drop(row) {
+			rows[n], lines[n], n = row, lines[i], n+1
+		}
+	}
+	return rows[:n], lines[:n]
 }
 
 // encode replaces texts with embedding vectors in the columns that have an encoder.

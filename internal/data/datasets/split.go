@@ -16,7 +16,7 @@ type Parts struct {
 
 // Split divides rows at random into 70 % training, 10 % validation and 20 % test rows, using seed.
 // The split is stratified if the label is a boolean or a category. Split does not modify rows, and
-// the result shares their memory.
+// the result shares their memory. If the schema has a group column, it divides whole groups.
 func Split(s *schemas.Schema, rows []schemas.Row, seed uint64) Parts {
 	return splitByTenths(s, rows, seed, 7, 8)
 }
@@ -36,6 +36,35 @@ func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
 // `validate` and `hold` give the start of the validation split and of the test split, in tenths of
 // the rows. For example, 7 and 8 give 70 % training, 10 % validation and 20 % test rows.
 func splitByTenths(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hold int) Parts {
+	keys := schemas.GroupKeys(s)
+	if keys == nil {
+		return splitRows(s, rows, seed, validate, hold)
+	}
+	// Split the first row of each group, and let the group's other rows follow it.
+	var firsts []schemas.Row
+	groups := map[[16]byte][]schemas.Row{}
+	for _, row := range rows {
+		key, grouped := keys.Of(row)
+		if grouped {
+			groups[key] = append(groups[key], row)
+		}
+		if !grouped || len(groups[key]) == 1 {
+			firsts = append(firsts, row)
+		}
+	}
+	p := splitRows(s, firsts, seed, validate, hold)
+	for _, part := range []*[]schemas.Row{&p.Train, &p.Validation, &p.Held} {
+		for _, first := range *part {
+			if key, grouped := keys.Of(first); grouped {
+				*part = append(*part, groups[key][1:]...)
+			}
+		}
+	}
+	return p
+}
+
+// splitRows is like splitByTenths, but ignores groups.
+func splitRows(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hold int) Parts {
 	rng := rand.New(rand.NewPCG(seed, 0x73706c6974))
 	var p Parts
 	for _, class := range classes(s, rows) {

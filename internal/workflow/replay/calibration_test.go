@@ -20,7 +20,7 @@ func TestMeanRatioByHand(t *testing.T) {
 		{schemas.Boolean, []string{"FALSE", "FALSE"}, [2]float64{.2, .05}, 0, false},
 		{schemas.Numeric, []string{"1", "9"}, [2]float64{4, 7}, 1.1, false},
 	} {
-		s, r := &scorer{kind: c.kind, calibration: true}, Result{Periods: []*Period{{}}}
+		s, r := &scorer{kind: c.kind, positive: "TRUE", calibration: true}, Result{Periods: []*Period{{}}}
 		predictions := []prediction{{values: c.predictions[:1]}, {values: c.predictions[1:]}}
 		s.observe(c.labels)
 		r.add(s, make([]query, 2), c.labels, predictions, predictions)

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/growth"
@@ -79,12 +80,18 @@ func Read(s Source) (*File, error) {
 		return nil, usererr.Usage(s.Name+" has no date column to order its rows by",
 			"name a column with --time; it may contain plain numbers, such as years")
 	}
+	if err := checkLabelDelay(s); err != nil {
+		return nil, err
+	}
 	f := &File{source: s, table: newTable(s.Schema)}
 	rows, dates, err := f.read()
 	if err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(rows, func(a, b timedRow) int { return cmp.Compare(a.time, b.time) })
+	if rows, err = f.dropImmature(rows, time.Now().Unix()); err != nil {
+		return nil, err
+	}
 	oldest, newest := rows[0].time, rows[len(rows)-1].time
 	f.calendar, err = newCalendar(s.Every, dates, s.Schema.Zone(), oldest, newest)
 	if err != nil {
@@ -212,7 +219,7 @@ func (f *File) readTexts(s *schemas.Schema) (rows []Row, err error) {
 
 // assignNodes names the nodes and returns the node index of each row. Rows are assigned by the
 // NodesBy column if there is one. Otherwise the rows of each row owner, such as a customer, go to
-// one node, and rows without owners are assigned at random.
+// one node, and rows without owners are assigned at random, keeping groups together.
 func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 	s, nodes := f.source, make([]int, len(rows))
 	n, groups := cmp.Or(s.Nodes, DefaultNodes), map[string]int{}
@@ -241,8 +248,16 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 		n = cmp.Or(s.Nodes, len(groups))
 	case len(groups) < 2:
 		rng := rand.New(rand.NewPCG(s.Seed, 0))
-		for i := range nodes {
+		column, nodeOf := f.table.groupColumn(), map[string]int{}
+		for i, r := range rows {
 			nodes[i] = rng.IntN(n)
+			if column < 0 || r.Row[column] == "" {
+				continue
+			}
+			if first, known := nodeOf[r.Row[column]]; known {
+				nodes[i] = first
+			}
+			nodeOf[r.Row[column]] = nodes[i]
 		}
 	}
 	for i := range nodes {
@@ -261,7 +276,7 @@ const maxPeriods = 1500
 
 // splitPeriods groups the rows into periods and finds the first period to score.
 func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
-	from := f.calendar.index(rows[len(rows)/5].time) + 1
+	from := f.calendar.index(f.due(rows[len(rows)/5].time)) + 1
 	if f.source.From != "" {
 		at, err := f.calendar.parse(f.source.From)
 		if err != nil {
@@ -269,15 +284,15 @@ func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 		}
 		from = f.calendar.index(at)
 	}
-	last := 0
+	var indexes []int // of the periods
 	for i, r := range rows {
-		if index := f.calendar.index(r.time); i == 0 || index != last {
+		if index := f.calendar.index(r.time); i == 0 || index != indexes[len(indexes)-1] {
 			if len(f.periods) == 100*maxPeriods {
 				return errTooManyPeriods
 			}
 			f.periods = append(f.periods, Batch{Name: f.calendar.name(index),
 				x: f.calendar.chartX(index), Rows: make([][]Row, len(f.nodes))})
-			last = index
+			indexes = append(indexes, index)
 			if index < from {
 				f.first++
 			}
@@ -285,6 +300,7 @@ func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 		own := &f.periods[len(f.periods)-1].Rows[nodes[i]]
 		*own = append(*own, r.Row)
 	}
+	f.delayArrivals(rows, nodes, indexes)
 	if f.source.From == "" {
 		f.first = min(f.first, len(f.periods)-1)
 	}

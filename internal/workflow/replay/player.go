@@ -15,6 +15,8 @@ type Batch struct {
 	Name string
 	x    float64 // x coordinate in charts
 	Rows [][]Row // indexed by node; oldest row first
+	// matured holds the rows whose label delay ends in this period. It is nil without a delay.
+	matured [][]Row
 }
 
 // Player replays historical rows on a Fleet, one time period after another. It records the
@@ -49,10 +51,10 @@ var ErrNoRelease = errors.New("the first run did not release a model")
 func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 	for _, batch := range batches {
 		for node, rows := range batch.Rows {
-			if err := p.Import(ctx, node, batch.Name, rows); err != nil {
+			if err := p.deliver(ctx, node, batch); err != nil {
 				return err
 			}
-			p.scorer.observe(p.table.labels(rows))
+			p.scorer.observe(p.table.labels(batch.arriving(node)))
 			p.Members[node].customers.queries(p.table, rows)
 		}
 	}
@@ -89,12 +91,12 @@ func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period,
 		if feedback {
 			err = p.sendFeedback(ctx, node, pending)
 		} else {
-			err = p.Import(ctx, node, batch.Name, rows)
+			err = p.deliver(ctx, node, batch)
 		}
 		if err != nil {
 			return nil, err
 		}
-		arrived = append(arrived, labels...)
+		arrived = append(arrived, p.table.labels(batch.arriving(node))...)
 	}
 	p.scorer.observe(arrived)
 	scored.summarise(p.scorer)

@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"time"
 
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -44,6 +45,10 @@ type Config struct {
 
 // Run replays a whole file. It removes the nodes' directories before it returns.
 func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
+	if c.Feedback && f.source.Schema.LabelDelay != "" {
+		return nil, usererr.Usage("--feedback cannot be used with a label delay, because nodes keep "+
+			"their predictions for only a day", "omit --feedback")
+	}
 	p, err := NewPlayer(ctx, f.table.schema, f.nodes, c)
 	if err != nil {
 		return nil, err

@@ -89,6 +89,7 @@ func ofRanks(f func(ranks []int, k int) float64, k int) func(columns) float64 {
 // their class frequencies, or the most popular items.
 type scorer struct {
 	kind        schemas.Kind
+	positive    string // the text of a true boolean label
 	rows, sum   float64
 	counts      map[string]float64 // occurrences of each class or item
 	classes     []string           // the classes or items seen so far, the most frequent first
@@ -103,7 +104,11 @@ func newScorer(s *schemas.Schema) (*scorer, error) {
 			"column for it", s.Label),
 			"add a column of kind sequence, with of: "+s.Label+" and with by: set to the customer column")
 	}
-	return &scorer{kind: kind, counts: map[string]float64{}}, nil
+	own := &scorer{kind: kind, counts: map[string]float64{}}
+	if kind == schemas.Boolean {
+		own.positive = schemas.ToText(s.LabelColumn(), []float64{1})
+	}
+	return own, nil
 }
 
 // reported returns the metrics to report for this kind of label. If s.calibration is set, they
@@ -116,11 +121,11 @@ func (s *scorer) reported() []metric {
 }
 
 // labelValue returns the value of a boolean or numeric label.
-func labelValue(label string) float64 {
-	if label == "TRUE" {
+func (s *scorer) labelValue(label string) float64 {
+	if s.kind == schemas.Boolean && label == s.positive {
 		return 1
 	}
-	// Ignore the error. For the label FALSE, ParseFloat fails and returns 0, which is the correct
+	// Ignore the error. For a false label, ParseFloat fails and returns 0, which is the correct
 	// value.
 	x, _ := strconv.ParseFloat(label, 64)
 	return x
@@ -131,7 +136,7 @@ func (s *scorer) observe(labels []string) {
 	for _, label := range labels {
 		s.rows++
 		if s.kind != schemas.Category && s.kind != schemas.ID {
-			s.sum += labelValue(label)
+			s.sum += s.labelValue(label)
 			continue
 		}
 		if s.counts[label] == 0 {
@@ -187,7 +192,7 @@ func (s *scorer) score(label string, a prediction) rowScore {
 			}
 		}
 	default:
-		row.predicted, row.label, p = a.values[0], labelValue(label), a.values[0]
+		row.predicted, row.label, p = a.values[0], s.labelValue(label), a.values[0]
 		if row.label != 1 {
 			p = 1 - p
 		}

@@ -27,7 +27,7 @@ func TestMetricsByHand(t *testing.T) {
 		{schemas.Numeric, []string{"1", "10"}, []prediction{one(2), one(3)},
 			Metrics{"rmse": 5, "mae": 4}},
 	} {
-		s, scores := &scorer{kind: c.kind, counts: map[string]float64{}}, Scores{}
+		s, scores := &scorer{kind: c.kind, positive: "TRUE", counts: map[string]float64{}}, Scores{}
 		s.observe(c.labels)
 		scores.add(s, make([]query, len(c.labels)), c.labels, c.predictions, c.predictions)
 		scores.summarise(s)

@@ -1,6 +1,10 @@
 package replay
 
-import "choir.example/internal/data/schemas"
+import (
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
 
 // table maps the fields of a Row to the columns of a schema.
 type table struct {
@@ -34,6 +38,15 @@ func newTable(s *schemas.Schema) *table {
 		}
 	}
 	return t
+}
+
+// groupColumn returns the index of the group column in a Row, or -1 if there is none.
+func (t *table) groupColumn() int {
+	k := schemas.GroupIndex(t.schema)
+	if k < 0 {
+		return -1
+	}
+	return slices.Index(t.columns, t.schema.Columns[k].Name)
 }
 
 func (t *table) labels(rows []Row) []string {

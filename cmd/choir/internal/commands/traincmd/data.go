@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
@@ -113,6 +114,12 @@ func (r *rowReader) read(ctx context.Context, t *cli.Terminal) (_ *central.Rows,
 	}
 	if err != nil {
 		return nil, rowsfile.WithHint(err)
+	}
+	immature, note := datasets.Immature(rows.Schema, slices.Concat(rows.Train, rows.Test))
+	rows.Train, rows.Test = slices.DeleteFunc(rows.Train, immature),
+		slices.DeleteFunc(rows.Test, immature)
+	if note != "" {
+		r.skipped[0].Warnings = append(r.skipped[0].Warnings, c.Data+": "+note)
 	}
 	truncated, err := r.encoders.Put(ctx, t, rows.Schema, slices.Concat(rows.Train, rows.Test))
 	encoderloader.WarnTruncated(t, truncated)

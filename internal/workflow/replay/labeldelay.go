@@ -1,0 +1,90 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
+)
+
+// With a label delay, a row is scored in its own period, but reaches its node only in the period in
+// which its delay ends.
+
+// checkLabelDelay returns an error if the delay cannot be counted in the source's periods.
+func checkLabelDelay(s Source) error {
+	if s.Schema.LabelDelay == "" || strings.EqualFold(s.Time, timeColumn(s.Schema)) {
+		return nil
+	}
+	return usererr.Usage(fmt.Sprintf("the label delay is counted from column %s, but --time is %s",
+		timeColumn(s.Schema), s.Time), "omit --time")
+}
+
+// due returns the time at which the label of a row with the given time becomes known.
+func (f *File) due(time float64) float64 {
+	delay := schemas.LabelDelay(f.source.Schema)
+	if delay == 0 {
+		return time
+	}
+	return float64(schemas.StoredTime(time).Add(delay).Unix())
+}
+
+// dropImmature removes the rows whose delay has not ended by the newest plausible row, because
+// their labels cannot be scored. The rows must be in time order.
+func (f *File) dropImmature(rows []timedRow, now int64) ([]timedRow, error) {
+	s := f.source
+	if s.Schema.LabelDelay == "" {
+		return rows, nil
+	}
+	clock := schemas.NewMaturity(&schemas.Schema{LabelDelay: s.Schema.LabelDelay,
+		Columns: []schemas.Column{{Kind: schemas.Time}}})
+	var newest int64
+	for _, r := range rows {
+		newest = clock.Newest(newest, schemas.Row{r.time}, now)
+	}
+	all := len(rows)
+	rows = slices.DeleteFunc(rows, func(r timedRow) bool { return f.due(r.time) > float64(newest) })
+	if len(rows) == 0 {
+		return nil, usererr.WithHint(fmt.Errorf("%s covers less than the label delay of %s", s.Name,
+			s.Schema.LabelDelay), "export older rows too, or shorten the delay")
+	}
+	f.Skipped.Warnings = append(f.Skipped.Warnings, fmt.Sprintf("%s: left out the newest %d rows, "+
+		"whose label delay of %s has not ended", s.Name, all-len(rows), s.Schema.LabelDelay))
+	return rows, nil
+}
+
+// delayArrivals sets Batch.matured in every period. indexes[i] is the calendar index of period i.
+func (f *File) delayArrivals(rows []timedRow, nodes, indexes []int) {
+	if f.source.Schema.LabelDelay == "" {
+		return
+	}
+	for i := range f.periods {
+		f.periods[i].matured = make([][]Row, len(f.nodes))
+	}
+	for i, r := range rows {
+		if at, _ := slices.BinarySearch(indexes, f.calendar.index(f.due(r.time))); at < len(indexes) {
+			own := &f.periods[at].matured[nodes[i]]
+			*own = append(*own, r.Row)
+		}
+	}
+}
+
+// arriving returns the rows that a node receives at the end of the period.
+func (b Batch) arriving(node int) []Row {
+	if b.matured != nil {
+		return b.matured[node]
+	}
+	return b.Rows[node]
+}
+
+// deliver imports the rows that arrive at a node in a period. Their labels are final, although the
+// file that holds them has no newer rows.
+func (f *Fleet) deliver(ctx context.Context, node int, b Batch) error {
+	err := f.Import(ctx, node, b.Name, b.arriving(node))
+	if err == nil && b.matured != nil {
+		_, err = f.Node(f.Members[node].Name).Store().Complete(ctx, f.Now())
+	}
+	return err
+}
