@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
@@ -83,6 +84,7 @@ func (n *Node) serveData(mux *http.ServeMux) {
 		mux.HandleFunc("POST"+at+"backup-sound", n.handleBackup)
 		mux.HandleFunc("POST"+at+"repair", jsonHandler(n.handleRepair))
 		mux.HandleFunc("POST"+at+"restore", jsonHandler(n.handleRestore))
+		mux.HandleFunc("POST"+at+"complete", jsonHandler(n.handleComplete))
 		mux.HandleFunc("POST"+at+"drop", jsonHandler(n.handleDropTable))
 	}
 	mux.HandleFunc("GET /v1/data/tables",
@@ -166,6 +168,18 @@ func (n *Node) handleDeleteImport(r *http.Request) (any, error) {
 		return table.Delete(id)
 	}
 	return n.server.DeleteImportOf(table, id)
+}
+
+func (n *Node) handleComplete(r *http.Request) (any, error) {
+	until, err := time.Parse(time.RFC3339, r.URL.Query().Get("until"))
+	if err != nil {
+		return nil, err
+	}
+	table, err := n.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
+	return table.Complete(r.Context(), until)
 }
 
 func (n *Node) handleDropTable(r *http.Request) (any, error) {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/importlog"
@@ -97,6 +98,13 @@ func (c *Controller) List(ctx context.Context) ([]store.Import, error) {
 func (c *Controller) Delete(ctx context.Context, id string) (store.Import, error) {
 	var out store.Import
 	return out, c.call(ctx, http.MethodPost, c.path("delete")+"&id="+url.QueryEscape(id), nil, &out)
+}
+
+// Complete declares the table's outcomes complete up to a time. See Store.Complete.
+func (c *Controller) Complete(ctx context.Context, until time.Time) (matured int, err error) {
+	path := c.path("complete") + "&until=" + url.QueryEscape(until.Format(time.RFC3339))
+	err = c.call(ctx, http.MethodPost, path, nil, &matured)
+	return matured, err
 }
 
 // Import imports a file. See Store.Import. It does not call the source's Progress.

@@ -51,6 +51,9 @@ type Status struct {
 	// Cuts has a message for each configured limit that makes the node skip some of its rows. The
 	// message names the setting that imposes the limit.
 	Cuts []string `json:"cuts,omitempty"`
+	// RowWarnings describes rows that never mature or cannot be evaluated, and groups with several
+	// customers. It is never sent to the coordinators.
+	RowWarnings []string `json:"row_warnings,omitempty"`
 	// Texts reports the progress of converting the stored texts to vectors. It also reports the
 	// rows that store only hashes of their text. It is never sent to the coordinators.
 	Texts []embedding.Status `json:"texts,omitempty"`
@@ -175,6 +178,7 @@ func (n *Node) Status() (*Status, error) {
 	tables, _ := n.tables.All() // tables that cannot be opened are reported in Damaged
 	for _, table := range tables {
 		s.Cuts = append(s.Cuts, limits.DescribeLimits(table, historyRows)...)
+		s.RowWarnings = append(s.RowWarnings, table.RowWarnings()...)
 	}
 	s.Texts = embedding.Statuses(tables)
 	s.Fit = n.trainer.Columns.Findings(context.Background())

@@ -45,6 +45,11 @@ type FeedbackTaken struct {
 	Corrected int `json:"corrected,omitempty"`
 	Expired   int `json:"expired,omitempty"` // rows skipped because their retention period has ended
 	Blocked   int `json:"blocked,omitempty"` // rows skipped because their customer was erased
+	// Waiting is the number of outcomes that came before the table's label delay had ended. They are
+	// stored, but count only once they are reported again. Matured is the number of stored rows
+	// whose label this feedback made final.
+	Waiting int `json:"waiting,omitempty"`
+	Matured int `json:"matured,omitempty"`
 
 	// Grown describes how the table's schema was extended to accept the new rows, for example with
 	// a new category. That happens only if the schema has grow: true. Grown is nil if the schema
@@ -111,10 +116,14 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, err
 	}
 	own = cmp.Or(taken.Schema, own)
-	s.recordOutcomes(p, outcomes, taken, table.Suspended(own))
+	suspended, maturity := table.Suspended(own), schemas.NewMaturity(own)
+	s.recordOutcomes(p, outcomes, taken, func(row schemas.Row) bool {
+		return suspended(row) || maturity != nil && !maturity.Mature(row, now.Unix())
+	})
 	added := len(slices.Concat(taken.Added...))
 	answer := &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Examples: added,
-		Corrected: taken.Corrected, Expired: taken.Expired, Blocked: taken.Blocked}
+		Corrected: taken.Corrected, Expired: taken.Expired, Blocked: taken.Blocked,
+		Waiting: taken.Waiting, Matured: taken.Matured}
 	if len(taken.Grown) > 0 {
 		answer.Grown = &taken.Grown
 	}
@@ -145,7 +154,7 @@ func (s *Server) addOutcomes(
 // recordOutcomes adds newly reported outcomes to the statistics that are used to evaluate a canary
 // release. It does nothing if the release that made the prediction is no longer being served. It
 // skips corrections of earlier feedback, which would be counted twice. It also skips labels that
-// the release's schema does not list, and rows that are hidden pending erasure.
+// the release's schema does not list, and rows that are hidden pending erasure or not yet mature.
 func (s *Server) recordOutcomes(
 	p *prediction, outcomes []outcome, taken store.Taken, hidden func(schemas.Row) bool,
 ) {

@@ -38,6 +38,9 @@ func (s *Store) SetSchema(schema *schemas.Schema) error { return s.importer.SetS
 // If a stored row has no owner and the file has an equal row with an owner, the stored row gets
 // that owner. If that owner has been erased, the stored row is destroyed instead.
 //
+// If the schema has a label delay, a row waits until a file reports its label whose newest row is
+// that much later. For Append and AddOutcomes, the time of arrival counts instead.
+//
 // If the schema has Grow set, the same commit extends it with the new categories and ranges of the
 // stored rows.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
@@ -102,6 +105,12 @@ func (s *Store) GrowByOutcomes(
 	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
 	return s.importer.GrowByOutcomes(g, outcomes, replace, at)
+}
+
+// Complete declares that the stored labels include every outcome up to the given time. Labelled rows
+// whose label delay had ended by then stop waiting. It returns their number.
+func (s *Store) Complete(ctx context.Context, until time.Time) (matured int, err error) {
+	return s.table.Complete(ctx, until)
 }
 
 // Dialect returns the format options (CSV dialect, number format and date format) of the files

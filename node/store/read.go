@@ -44,6 +44,13 @@ func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 // see PrivateRows.
 func (s *Store) CheckStableSplit() error { return table.CheckStableSplit(s.table.State()) }
 
+// HasInherited reports whether rows may hold values from other rows of their group.
+func (s *Store) HasInherited() bool { return table.HasInherited(s.table.State()) }
+
+// RowWarnings describes the rows that never mature or cannot be evaluated, and the groups with
+// several owners. It may read the whole table.
+func (s *Store) RowWarnings() []string { return s.table.RowWarnings() }
+
 // Holdings returns the items that each customer already has, so that a recommender can exclude
 // them. It uses the rows of all splits, converted to the given schema. It returns nil if the given
 // schema is not for a recommender. It returns an empty result if the given schema is unrelated to

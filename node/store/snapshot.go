@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"math/big"
 	"time"
 
 	"choir.example/internal/data/schemas"
@@ -76,8 +77,22 @@ func (sn *Snapshot) CountIn(i int, part Part) int { return sn.block(i).CountIn(p
 // predictions (see FeedbackID). It is cheap enough to call for every row.
 func (sn *Snapshot) IsFeedback(i int) bool { return sn.base.State().IsFeedback(i) }
 
-// Read reads the rows of block i, from all splits. A block has between 0 and 1,024 rows.
+// Read reads the rows of block i, from all splits. A block has between 0 and 1,024 rows. Like Count,
+// CountIn and Scan, it omits the rows that wait for their outcome; see Meta.Waiting.
 func (sn *Snapshot) Read(i int, into *Batch) error { return sn.base.Read(i, into) }
+
+// ReadWithWaiting is like Read, but includes the rows that wait for their outcome.
+func (sn *Snapshot) ReadWithWaiting(i int, into *Batch) error {
+	return sn.base.ReadWithWaiting(i, into)
+}
+
+// Waiting returns the number of rows that wait for their outcome.
+func (sn *Snapshot) Waiting() int { return sn.base.State().Waiting() }
+
+// Straddling returns the validation rows that must not be evaluated, because their group also has
+// training rows. It maps a block to one bit for each row of ReadWithWaiting, and omits blocks
+// without such rows. Callers must not modify the result.
+func (sn *Snapshot) Straddling() (map[int]*big.Int, error) { return sn.table.Straddling(sn.base) }
 
 // Scan calls the given function for every row, in order, and stops at the first error. The row and
 // its metadata are valid only during that call.

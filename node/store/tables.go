@@ -116,6 +116,8 @@ type Table struct {
 	Rows    map[Part]int `json:"rows"`              // number of rows by split
 	Damaged string       `json:"damaged,omitempty"` // known damage, and how to repair it
 	Doubts  []string     `json:"doubts,omitempty"`  // validation warnings from the last week
+	// Waiting is the number of rows whose outcome is not known yet. They are not counted in Rows.
+	Waiting int `json:"waiting,omitempty"`
 
 	Zone    string           `json:"zone,omitempty"`   // time zone of the time column
 	Dialect dialects.Dialect `json:"dialect,omitzero"` // format options of imported files
@@ -250,6 +252,7 @@ func (s *slot) describe() Table {
 	if schema := s.store.Schema(); schema != nil {
 		table.Zone = schema.Zone()
 	}
+	table.Waiting = s.store.table.State().Waiting()
 	table.Damaged, table.Doubts = s.store.Damage(), s.store.importer.Warnings()
 	return table
 }

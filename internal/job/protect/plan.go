@@ -109,7 +109,8 @@ func withinBudget(p fedavg.Privacy, rounds int) bool {
 // CheckSchema returns an error if the schema conflicts with the job's privacy.user setting. If that
 // setting names a column, the column must identify the owner of every row. If the schema has a
 // column with a history of each user's earlier rows, the setting must name the column that
-// identifies that user. `schema` is nil if the examples are not table rows.
+// identifies that user. It also applies CheckInherited and CheckLabelDelay. `schema` is nil if the
+// examples are not table rows.
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	known := p.User == ""
 	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {
@@ -123,6 +124,33 @@ func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	if !known {
 		return setting.Errorf("privacy.user",
 			" is %.60q; expected a schema column with owner: true and required: true", p.User)
+	}
+	if schema == nil {
+		return nil
+	}
+	return cmp.Or(CheckInherited(p, schemas.Inherits(schema)), CheckLabelDelay(p, schema))
+}
+
+// CheckInherited returns an error if rows inherit values from their group's first row, but the job
+// does not protect a group's rows together. A window would divide them among days.
+func CheckInherited(p fedavg.Privacy, inherits bool) error {
+	switch {
+	case !inherits || !p.Protects():
+	case p.User == "":
+		return setting.Errorf("privacy", ": the rows of a group inherit values from its first row, so "+
+			"they must be protected together; set user to the owner column")
+	case p.Window > 0:
+		return setting.Errorf("window", " cannot be used with columns that set inherit, because a "+
+			"group's rows may arrive on different days; remove window")
+	}
+	return nil
+}
+
+// CheckLabelDelay returns an error if rows would leave the job's window before their label is final.
+func CheckLabelDelay(p fedavg.Privacy, schema *schemas.Schema) error {
+	if p.Window > 0 && float64(p.Window) <= schemas.LabelDelay(schema).Hours()/24 {
+		return setting.Errorf("window", " is %dd, so rows would leave it before their labelDelay of %s "+
+			"ends; set a longer window", p.Window, schema.LabelDelay)
 	}
 	return nil
 }

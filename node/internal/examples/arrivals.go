@@ -35,7 +35,7 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 		if err != nil {
 			return last, err
 		}
-		if end := (Mark{span.last, version.Place<<16 | uint64(rows-1)}); end.Compare(last) > 0 {
+		if end := (Mark{span.last, version.Place<<16 | uint64(span.rows-1)}); end.Compare(last) > 0 {
 			last = end
 		}
 	}

@@ -54,8 +54,9 @@ func (b Budget) DescribeLimits(table *store.Store, historyRows int) (cuts []stri
 	return cuts
 }
 
-// countAll counts the rows of all splits.
-func countAll(sn *store.Snapshot) (n int) {
+// countAll counts the rows of all splits, including those that wait for their outcome.
+func countAll(sn *store.Snapshot) int {
+	n := sn.Waiting()
 	for _, part := range store.Parts() {
 		n += sn.Count(part)
 	}

@@ -37,7 +37,8 @@ type Reader struct {
 	second   conversion
 	values   int // number of values per row
 	gathers  bool
-	maxBytes int64 // memory limit for rows and examples
+	maturity *schemas.Maturity // of the table's schema; nil without a label delay
+	maxBytes int64             // memory limit for rows and examples
 	cache    *tableCache
 	// shared is true if the pool keeps this reader's cache for later rounds.
 	shared  bool
@@ -119,6 +120,7 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	default:
 		other.terms, other.converted = schemas.NewTerms(own, schema), make(schemas.Row, other.values)
 	}
+	other.maturity = schemas.NewMaturity(r.snapshot.Schema())
 	return other, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"math/big"
 	"slices"
 
 	"choir.example/internal/data/schemas"
@@ -72,6 +73,8 @@ type selection struct {
 	filter
 	counts []int32 // matching rows per block
 	n      int     // sum of counts
+	// straddling marks the validation rows that are skipped because their group has training rows.
+	straddling map[int]*big.Int
 }
 
 // selectionKey is the cache key of a selection.
@@ -134,8 +137,17 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, e
 func (r *Reader) count(f filter) (*rows, error) {
 	s := &rows{Reader: r, selection: selection{filter: f, counts: make([]int32, r.snapshot.Blocks())}}
 	lossy := (r.isLossy() || r.second.isLossy()) && !f.raw
+	if f.part == store.Validation {
+		var err error
+		if s.straddling, err = r.snapshot.Straddling(); err != nil {
+			return nil, &ReadError{err}
+		}
+	}
 	for block := range s.counts {
-		n, whole := r.countIn(block, f.part), !lossy
+		n, whole := r.countIn(block, f.part), !lossy && s.straddling[block] == nil
+		if f.part == "" && r.maturity != nil {
+			n, whole = 1, false // private jobs may use rows that the block counts as waiting
+		}
 		if n > 0 && f.isRestricted() {
 			span, err := r.spanOf(block)
 			if err != nil {
@@ -186,7 +198,7 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	if s.days != nil && s.days.counted && s.counts[block] == 0 {
 		return nil
 	}
-	if err := s.snapshot.Read(block, &s.batch); err != nil {
+	if err := s.snapshot.ReadWithWaiting(block, &s.batch); err != nil {
 		return &ReadError{err}
 	}
 	s.block = block
@@ -195,9 +207,11 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	}
 	others, either := s.gathers && s.part != "" && !s.raw, s.part == "" || s.part == trainAndValidation
 	stamped, excluded := s.stamped || s.tag != nil || s.isRestricted(), s.wasTrainedOn(block, s.part)
+	straddling := s.straddling[block]
 	for i := range s.batch.Len() {
 		part := s.batch.Meta[i].Part
-		mine := part == s.part && !excluded || either && part != store.Held
+		mine := (part == s.part && !excluded || either && part != store.Held) &&
+			(s.maturity == nil || s.hasOutcome(i)) && (straddling == nil || straddling.Bit(i) == 0)
 		if mine && stamped {
 			s.at = s.stampOf(block, &s.batch, i)
 			mine = !s.at.before(s.from) && !s.precedes(s.at.arrived, s.at.position) &&
@@ -228,6 +242,16 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 		}
 	}
 	return nil
+}
+
+// hasOutcome reports whether the label of row i of the current block is final under the table's
+// label delay. A private job uses the row's time of arrival, because whether a row is waiting
+// depends on the other rows of its file.
+func (s *rows) hasOutcome(i int) bool {
+	if s.part == "" {
+		return s.maturity.Mature(s.batch.Row(i), s.batch.Meta[i].Arrived)
+	}
+	return !s.batch.Meta[i].Waiting
 }
 
 // ReadError is returned if rows cannot be read from the store.

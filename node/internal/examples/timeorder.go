@@ -44,6 +44,7 @@ type span struct {
 	// `estimated` is true if some rows have an implausible arrival time. Each such row uses the
 	// arrival time of an earlier row instead.
 	estimated bool
+	rows      int // number of rows, including those that wait for their outcome
 }
 
 // timeOrder is a block-level index of a table's rows by time. It stores nothing per row, and after
@@ -114,7 +115,8 @@ const (
 	minPlausibleTime = 1_009_843_200
 )
 
-// arrivalOf returns when a row first reached the node, and whether that time is plausible.
+// arrivalOf returns when a row first reached the node, and whether that time is plausible. With a
+// label delay, it returns when the row's label became final.
 func (o *timeOrder) arrivalOf(m *store.Meta) (at int64, plausible bool) {
 	at = m.Arrived
 	// If m.FirstSeen is near zero, its real value was lost when a backup was restored. Use
@@ -122,6 +124,7 @@ func (o *timeOrder) arrivalOf(m *store.Meta) (at int64, plausible bool) {
 	if m.FirstSeen > day {
 		at = min(m.FirstSeen, at)
 	}
+	at = cmp.Or(m.Matured, at)
 	return at, o.horizon == 0 || at >= minPlausibleTime && at <= o.horizon
 }
 
@@ -202,10 +205,10 @@ func (r *Reader) spanOf(block int) (span, error) {
 	if known {
 		return s, nil
 	}
-	if err := r.snapshot.Read(block, &r.batch); err != nil {
+	if err := r.snapshot.ReadWithWaiting(block, &r.batch); err != nil {
 		return s, &ReadError{err}
 	}
-	s = span{latest, earliest, math.MaxInt64, math.MinInt64, false}
+	s = span{latest, earliest, math.MaxInt64, math.MinInt64, false, r.batch.Len()}
 	for i := range r.batch.Len() {
 		at := r.stampOf(block, &r.batch, i)
 		_, plausible := r.order.arrivalOf(&r.batch.Meta[i])

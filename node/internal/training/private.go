@@ -107,6 +107,12 @@ func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	if job.Declared.Privacy.Window > 0 && !table.Schema().Keyed() {
 		return unusable(examples.ErrNoKey)
 	}
+	// The table's schema decides how rows are stored, whatever the job's schema says.
+	if err := cmp.Or(protect.CheckInherited(job.privacy, table.HasInherited()),
+		protect.CheckLabelDelay(job.privacy, table.Schema())); err != nil {
+		return refusal.New(fmt.Sprintf("job %s cannot use table %s: %v", job.Name, schema.Name, err),
+			reasons.OtherSchema, redactedDifference)
+	}
 	return unusable(table.CheckStableSplit())
 }
 

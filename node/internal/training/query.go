@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
@@ -102,12 +103,17 @@ func (w *Trainer) runQueryOnce(
 	if err != nil {
 		return nil, unanswerable(rows.Schema(), err).Shortened()
 	}
+	// A row that waits for its outcome counts only in queries that do not read the label.
+	read := rows.ReadWithWaiting
+	if slices.Contains(plan.Columns(), rows.Schema().Label) {
+		read = rows.Read
+	}
 	var block store.Batch
 	for i := range rows.Blocks() {
 		if w.Pause != nil {
 			w.Pause()
 		}
-		err := rows.Read(i, &block)
+		err := read(i, &block)
 		if ended := cmp.Or(ctx.Err(), rows.Err()); ended != nil {
 			return nil, ended
 		} else if err != nil {

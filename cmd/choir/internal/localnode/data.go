@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"time"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
@@ -43,6 +44,7 @@ type Data interface {
 	DryRun(ctx context.Context, schema *schemas.Schema, file, labels io.Reader,
 		src node.Source) (node.Imported, error)
 	NoteRefusal(ctx context.Context, kind importlog.Kind) error
+	Complete(ctx context.Context, until time.Time) (matured int, err error)
 	// Budget opens the privacy ledger. Backups and restores include the ledger only after this
 	// call.
 	Budget() (Budget, error)
@@ -241,6 +243,14 @@ func (s stoppedStore) NoteRefusal(ctx context.Context, kind importlog.Kind) erro
 		return err
 	}
 	return table.NoteRefusal(ctx, kind)
+}
+
+func (s stoppedStore) Complete(ctx context.Context, until time.Time) (int, error) {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return 0, err
+	}
+	return table.Complete(ctx, until)
 }
 
 func (s stoppedStore) DryRun(

@@ -58,7 +58,8 @@ line and column. An empty field is a missing value.
 
 If the schema has grow: true, as drafted schemas do, the table accepts new categories and wider
 ranges, and the result lists them. Extra columns and rows without an outcome are then skipped, and
-optional columns may be missing.
+optional columns may be missing. With labelDelay, rows are stored until their outcome is known; see
+docs/how-to/order-exports.md.
 
 If the schema has a key, the import is an upsert: unchanged rows are skipped, and changed rows are
 replaced. Without a key, all rows are added: only an identical file is skipped, and an overlap with

@@ -194,5 +194,5 @@ func hasRows(all []store.Table, name string) bool {
 
 // CountRows returns the number of rows in all splits of a table.
 func CountRows(table store.Table) int {
-	return table.Rows[node.Train] + table.Rows[node.Validation] + table.Rows[node.Held]
+	return table.Rows[node.Train] + table.Rows[node.Validation] + table.Rows[node.Held] + table.Waiting
 }

@@ -34,6 +34,10 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 				format.Count(table.Rows[node.Train], "row"),
 				table.Rows[node.Validation], table.Rows[node.Held])
 		}
+		if table.Waiting > 0 {
+			fmt.Fprintf(w, "table %s also has %s waiting for an outcome\n", table.Name,
+				format.Count(table.Waiting, "row"))
+		}
 		for _, warning := range table.Doubts {
 			fmt.Fprintf(w, "warning: table %s, %s\n", table.Name, warning)
 		}

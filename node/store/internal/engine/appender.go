@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"slices"
@@ -18,6 +19,9 @@ type Appender struct {
 	// record's Order and row counts.
 	Import *ImportRecord
 	Now    int64 // default arrival time of rows, in Unix seconds
+	// Report decides which new rows wait for their outcome. It is nil without a label delay.
+	Report *LabelReport
+	groups *schemas.Keys // nil if the schema has no group column
 	// `place` is the sequence number of the import's last block, or 0 if the import has no blocks.
 	place uint64
 	// `rows` holds the contents of the block that is being filled: first the rows that were already
@@ -75,6 +79,9 @@ func (tx *Tx) AppendTo(id string) *Appender {
 		}
 	}
 	a := &Appender{tx: tx, Import: tx.EditImport(id), Now: tx.db.now().Unix()}
+	if tx.schema != nil {
+		a.Report, a.groups = NewLabelReport(tx.schema), schemas.GroupKeys(tx.schema)
+	}
 	if tx.base.state.Import(id) != nil {
 		for _, b := range slices.Backward(tx.base.state.Blocks) {
 			if b.ImportID == id {
@@ -99,9 +106,9 @@ func (tx *Tx) NewImportID() string {
 
 // Add validates a row against the schema and appends a copy of it. It returns the sequence number
 // of the block that holds the row. If m.Arrived is 0, it defaults to a.Now. If m.FirstSeen is 0, it
-// defaults to m.Arrived.
+// defaults to m.Arrived. If the row has a group, the group decides its split instead of m.Part.
 func (a *Appender) Add(row schemas.Row, m Meta) (place uint64, err error) {
-	if err := a.tx.schema.Check(row); err != nil {
+	if err := schemas.CheckStored(a.tx.schema, row); err != nil {
 		return 0, err
 	}
 	return a.AddUnchecked(row, m)
@@ -117,6 +124,12 @@ func (a *Appender) AddUnchecked(row schemas.Row, m Meta) (place uint64, err erro
 	}
 	m.Arrived = cmp.Or(m.Arrived, a.Now)
 	m.FirstSeen = cmp.Or(m.FirstSeen, m.Arrived)
+	if a.groups != nil {
+		if group, ok := a.groups.Of(row); ok {
+			m.Part = PartOfHash(a.Import.Shares, binary.BigEndian.Uint64(group[:]))
+		}
+	}
+	a.Report.Add(row, &m)
 	a.rows.add(row, m)
 	if a.rows.Len() >= a.limit() {
 		a.flush()

@@ -16,6 +16,12 @@ type Meta struct {
 	// Hidden has one bit for each reason to hide the row, such as expiry or erasure. It is 0 for a
 	// visible row. Snapshot.Read omits hidden rows.
 	Hidden uint8
+	// Waiting is true if the schema has a label delay and the row's outcome is not known yet. Its
+	// label is then provisional or missing. Snapshot.Read omits such rows.
+	Waiting bool
+	// Matured is the Unix time at which the row's label first became final. It is 0 if the row was
+	// stored without a label delay, or has always been waiting.
+	Matured int64
 
 	// feedbackKey is set if this row reports the true outcome of a prediction, and identifies that
 	// prediction. It is zero for all other rows.

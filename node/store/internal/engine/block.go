@@ -20,9 +20,10 @@ type Block struct {
 	body     blob
 	ShapeID  uint64
 
-	size   int32    // number of rows
-	counts [3]int32 // number of visible rows in each split, indexed by Part.code
-	hidden int32    // number of hidden rows
+	size    int32    // number of rows
+	counts  [3]int32 // number of visible rows in each split, indexed by Part.code
+	waiting int32    // number of visible rows that wait for their outcome; not included in counts
+	hidden  int32    // number of hidden rows
 	// marks records which rows are hidden and why. It is the run-length encoding of each row's
 	// Meta.Hidden, and is nil if no row is hidden.
 	marks []byte
@@ -38,13 +39,17 @@ func (b *Block) Len() int { return int(b.size) }
 // counts, the record of which rows are hidden, and the checksum of the feedback keys.
 func (b *Block) summarize(meta []Meta) {
 	b.size, b.counts, b.hidden, b.hintSum = int32(len(meta)), [3]int32{}, 0, 0
-	b.marks = marksOf(meta)
+	b.marks, b.waiting = marksOf(meta), 0
 	for i := range meta {
 		m := &meta[i]
 		code := m.Part.code()
-		if m.Hidden != 0 {
+		switch {
+		case m.Hidden != 0:
 			b.hidden++
-		} else if code >= 0 && code < len(b.counts) {
+		case code < 0 || code >= len(b.counts):
+		case m.Waiting:
+			b.waiting++
+		default:
 			b.counts[code]++
 		}
 		if m.feedbackKey != (FeedbackKey{}) {
@@ -54,9 +59,13 @@ func (b *Block) summarize(meta []Meta) {
 }
 
 // Visible returns the number of rows that are assigned to a split and are not hidden.
-func (b *Block) Visible() int { return int(b.counts[0] + b.counts[1] + b.counts[2]) }
+func (b *Block) Visible() int { return int(b.counts[0] + b.counts[1] + b.counts[2] + b.waiting) }
 
-// CountIn returns the number of visible rows in a split, or 0 if the split is unknown.
+// Waiting returns the number of visible rows that wait for their outcome.
+func (b *Block) Waiting() int { return int(b.waiting) }
+
+// CountIn returns the number of visible rows in a split that are not waiting. It returns 0 if the
+// split is unknown.
 func (b *Block) CountIn(part Part) int {
 	if CheckPart(part) != nil {
 		return 0
@@ -112,6 +121,9 @@ func (b *Block) encode() []byte {
 	}
 	w.Bytes(b.marks)
 	w.Uint(b.hintSum)
+	if b.waiting > 0 {
+		w.Uint(uint64(b.waiting))
+	}
 	return w.Buf
 }
 
@@ -123,6 +135,9 @@ func decodeBlock(place uint64, plain []byte) (*Block, error) {
 	}
 	b.marks = append(b.marks, r.Bytes()...)
 	b.hintSum = r.Uint()
+	if r.More() {
+		b.waiting = int32(r.Uint())
+	}
 	return b, r.Close()
 }
 

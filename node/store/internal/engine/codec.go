@@ -11,7 +11,7 @@ import (
 )
 
 // The plaintext of a block starts with the number of rows. The columns follow in this order: split,
-// arrival time, first-seen time, feedback keys, and the row values.
+// arrival time, first-seen time, optional metadata (see hasFeedbackKeys), and the row values.
 //
 // A numeric column uses the narrowest encoding that is lossless. It starts with one of the
 // constants below, which identifies that encoding and equals its number of bytes per row. Images
@@ -58,7 +58,7 @@ func (b *Batch) encode(sh *Shape) []byte {
 		}
 		out = appendColumn(out, b.column)
 	}
-	out = appendFeedbackKeys(out, b.Meta)
+	out = b.appendOptionalMeta(out)
 	for k := 0; k < b.width; k++ {
 		if from, to := sh.image[0], sh.image[1]; k == from && to > from {
 			out, k = b.appendPixels(out, from, to), to-1
@@ -79,17 +79,52 @@ func (b *Batch) encode(sh *Shape) []byte {
 	return out
 }
 
-// appendFeedbackKeys encodes the feedback keys of a block. If no row is feedback, it appends a
-// single 0 byte. Otherwise it appends a 1, followed by the feedback key of every row.
-func appendFeedbackKeys(out []byte, meta []Meta) []byte {
-	if !slices.ContainsFunc(meta, func(m Meta) bool { return m.feedbackKey != FeedbackKey{} }) {
-		return append(out, 0)
+// The optional metadata of a block starts with a byte of these flags, which say what follows.
+const (
+	hasFeedbackKeys = 1 << iota // the feedback key of every row
+	// hasMaturity announces a column with Meta.Matured, whose bits are inverted for a waiting row.
+	// Versions of choir that do not know it reject the table's schema, which has a label delay.
+	hasMaturity
+)
+
+func (b *Batch) appendOptionalMeta(out []byte) []byte {
+	flags := len(out)
+	out = append(out, 0)
+	if slices.ContainsFunc(b.Meta, func(m Meta) bool { return m.feedbackKey != FeedbackKey{} }) {
+		out[flags] |= hasFeedbackKeys
+		for i := range b.Meta {
+			out = append(out, b.Meta[i].feedbackKey[:]...)
+		}
 	}
-	out = append(out, 1)
-	for i := range meta {
-		out = append(out, meta[i].feedbackKey[:]...)
+	if !slices.ContainsFunc(b.Meta, func(m Meta) bool { return m.Waiting || m.Matured != 0 }) {
+		return out
 	}
-	return out
+	out[flags] |= hasMaturity
+	for i, m := range b.Meta {
+		if b.column[i] = float64(m.Matured); m.Waiting {
+			b.column[i] = float64(^m.Matured)
+		}
+	}
+	return appendColumn(out, b.column)
+}
+
+func (b *Batch) decodeOptionalMeta(r *canon.Reader) {
+	flags := r.Uint()
+	if flags > hasFeedbackKeys|hasMaturity {
+		r.Fail("unknown row metadata")
+	}
+	if flags&hasFeedbackKeys != 0 {
+		for i := range b.Meta {
+			copy(b.Meta[i].feedbackKey[:], r.Fixed(len(FeedbackKey{})))
+		}
+	}
+	if flags&hasMaturity != 0 {
+		readColumn(r, r.Uint(), b.column, b.Len(), 1)
+		for i := range b.Meta {
+			x := int64(b.column[i])
+			b.Meta[i].Waiting, b.Meta[i].Matured = x < 0, max(x, ^x)
+		}
+	}
 }
 
 // formOf returns the narrowest lossless encoding of column, which must not be empty.
@@ -195,11 +230,7 @@ func (b *Batch) decodeMeta(r *canon.Reader) {
 		b.Meta[i] = Meta{Part: partCodes[int(code)], Arrived: int64(b.column[n+i]),
 			FirstSeen: int64(b.column[2*n+i])}
 	}
-	if r.Bool() {
-		for i := range b.Meta {
-			copy(b.Meta[i].feedbackKey[:], r.Fixed(len(FeedbackKey{})))
-		}
-	}
+	b.decodeOptionalMeta(r)
 }
 
 // readColumn decodes a column of n numbers in the given encoding (`form`). It stores number i at

@@ -181,7 +181,7 @@ func (tx *Tx) apply(d *delta) error {
 		} else { // keep the existing row counts; Commit updates them from the blocks
 			counted := *own
 			*own = *r
-			own.Rows, own.Hidden = counted.Rows, counted.Hidden
+			own.Rows, own.Hidden, own.Waiting = counted.Rows, counted.Hidden, counted.Waiting
 			own.Train, own.Validation, own.Held = counted.Train, counted.Validation, counted.Held
 		}
 	}

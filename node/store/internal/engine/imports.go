@@ -32,6 +32,9 @@ type Import struct {
 	Validation int       `json:"validation"`        // rows in the validation split
 	Held       int       `json:"held"`              // rows in the held-out test split
 	Skipped    int       `json:"skipped,omitempty"` // invalid rows that were skipped
+	// Waiting is the number of rows whose outcome is not known yet under the schema's label delay.
+	// They count in Rows, but not in the splits.
+	Waiting int `json:"waiting,omitempty"`
 }
 
 // ImportRecord is the stored description of an import. The table's index has one record for each
@@ -54,6 +57,8 @@ type ImportRecord struct {
 	// all of its rows were lost. If the rows are imported again, they can then keep their original
 	// arrival day. A new arrival day would give them a second privacy budget.
 	Lost int `json:"lost,omitempty"`
+	// Inherited is true if the rows may have inherited values, although the schema no longer says so.
+	Inherited bool `json:"inherited,omitempty"`
 	// Partial is true if this import read a sheet of a workbook and skipped some of its rows. Those
 	// rows were already in other imports of the same workbook.
 	Partial bool `json:"partial,omitempty"`
@@ -122,12 +127,13 @@ func (r *ImportRecord) addRows(b *Block, sign int) {
 	r.Train += sign * int(b.counts[Train.code()])
 	r.Validation += sign * int(b.counts[Validation.code()])
 	r.Held += sign * int(b.counts[Held.code()])
+	r.Waiting += sign * b.Waiting()
 	r.Rows, r.Hidden = r.Rows+sign*b.Visible(), r.Hidden+sign*int(b.hidden)
 }
 
 // clearCounts sets all row counts to zero.
 func (r *ImportRecord) clearCounts() {
-	r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0
+	r.Rows, r.Train, r.Validation, r.Held, r.Hidden, r.Waiting = 0, 0, 0, 0, 0, 0
 }
 
 // PartOf returns the split of row n of the file, counting from 1.

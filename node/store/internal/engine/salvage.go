@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 
 	"go.etcd.io/bbolt"
@@ -394,7 +395,7 @@ func (tx *Tx) outgrowsSchema() bool {
 			continue
 		}
 		for i := range rows.Len() {
-			if lenient.Check(rows.Row(i)) != nil {
+			if schemas.CheckStored(lenient, rows.Row(i)) != nil {
 				return true
 			}
 		}

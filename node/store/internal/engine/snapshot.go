@@ -106,8 +106,18 @@ func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) {
 // State returns the state of the table when the snapshot was taken.
 func (sn *Snapshot) State() *State { return sn.state }
 
-// Read reads the visible rows of the block at index i in State.InOrder.
+// Read reads the visible rows of the block at index i in State.InOrder. It omits the rows that wait
+// for their outcome.
 func (sn *Snapshot) Read(i int, into *Batch) error {
+	err := sn.ReadWithWaiting(i, into)
+	if err == nil && sn.state.InOrder()[i].waiting > 0 {
+		into.deleteFunc(func(i int) bool { return into.Meta[i].Waiting })
+	}
+	return err
+}
+
+// ReadWithWaiting is like Read, but includes the rows that wait for their outcome.
+func (sn *Snapshot) ReadWithWaiting(i int, into *Batch) error {
 	b := sn.state.InOrder()[i]
 	if b.Visible() == 0 {
 		into.resize(0, sn.state.Shape.Width())
@@ -122,11 +132,21 @@ func (sn *Snapshot) Read(i int, into *Batch) error {
 	return nil
 }
 
-// Scan calls the given function for every visible row, in order, and stops at the first error.
+// Scan calls the given function for every row that Read returns, in order, and stops at the first
+// error.
 func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
+	return sn.scan(sn.Read, each)
+}
+
+// ScanWithWaiting is like Scan, but includes the rows that wait for their outcome.
+func (sn *Snapshot) ScanWithWaiting(each func(row schemas.Row, m *Meta) error) error {
+	return sn.scan(sn.ReadWithWaiting, each)
+}
+
+func (sn *Snapshot) scan(read func(int, *Batch) error, each func(schemas.Row, *Meta) error) error {
 	var rows Batch
 	for i := range sn.state.Blocks {
-		if err := sn.Read(i, &rows); err != nil {
+		if err := read(i, &rows); err != nil {
 			return err
 		}
 		for k := range rows.Meta {

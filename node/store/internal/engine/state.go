@@ -127,10 +127,18 @@ func (st *State) BlocksOf(importID string) []*Block {
 		func(b *Block) bool { return b.ImportID != importID })
 }
 
-// Count returns the number of visible rows in a split.
+// Count returns the number of visible rows in a split that are not waiting.
 func (st *State) Count(part Part) (n int) {
 	for _, r := range st.Imports {
 		n += r.in(part)
+	}
+	return n
+}
+
+// Waiting returns the number of visible rows that wait for their outcome.
+func (st *State) Waiting() (n int) {
+	for _, r := range st.Imports {
+		n += r.Waiting
 	}
 	return n
 }

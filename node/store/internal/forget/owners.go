@@ -128,11 +128,3 @@ func (o Owners) Lacks(row schemas.Row) bool {
 	return len(o) == 0 ||
 		slices.ContainsFunc(o, func(c placed) bool { return math.IsNaN(row[c.from]) })
 }
-
-// Places returns the positions of the owner columns within a row.
-func (o Owners) Places() (places []int) {
-	for _, c := range o {
-		places = append(places, c.from)
-	}
-	return places
-}

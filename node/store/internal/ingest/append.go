@@ -37,6 +37,11 @@ type Appended struct {
 	Expired int `json:"expired,omitempty"` // rows skipped as older than the retention period
 	Blocked int `json:"blocked,omitempty"` // rows skipped because their row owner was erased
 
+	// Matured is the number of stored rows whose labels this batch made final under the schema's
+	// label delay. Waiting is the number of the table's rows whose outcome is still not known.
+	Matured int `json:"matured,omitempty"`
+	Waiting int `json:"waiting,omitempty"`
+
 	// Grown describes the categories and ranges that the rows added to the schema (see
 	// Schema.Grow).
 	Grown growth.Grown `json:"grown,omitempty"`
@@ -84,6 +89,7 @@ func (im *Importer) Append(
 		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", im.table.Path(), err),
 			ErrNotImported)
 	}
+	b.Waiting = im.table.State().Waiting()
 	return b.Appended, nil
 }
 
@@ -117,6 +123,8 @@ type batchWriter struct {
 
 	// `corrects` is true if the batch fixes stored numbers that had caused a validation warning.
 	corrects bool
+	// `repeats` is true if unchanged rows were stored again, because their label delay has ended.
+	repeats bool
 }
 
 // read parses the rows before the transaction starts, so that a slow sender does not block other
@@ -133,6 +141,8 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 	b.src.CSV.Review, b.src.CSV.Batch = im.batchValidator(), true
 	in, limit := NewInput(ctx, r, b.src), min(maxBatchRows, max(maxBatchValues/schema.Values(), 1))
 	b.growth = growth.New(schema)
+	owners := im.table.NewGroupOwners(b.growth.Schema())
+	defer owners.Close()
 	b.Skipped, err = im.readRows(in, b.growth,
 		func(line int, row schemas.Row) error {
 			if len(b.rows) == limit {
@@ -141,8 +151,11 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
 			b.timings = append(b.timings, b.src.timing())
 			b.absent = append(b.absent, b.growth.Absent())
-			return nil
+			return owners.Add(line, row)
 		})
+	if err == nil {
+		err = checkGroupOwners(owners, schema, b.src, &b.Skipped)
+	}
 	if err == nil {
 		_, err = io.Copy(io.Discard, in)
 	}
@@ -194,13 +207,14 @@ func (b *batchWriter) store(ctx context.Context, im *Importer) error {
 	if err == nil && seen != nil {
 		err = seen.Add(1, func(add func(keyindex.Entry) error) error { return add(b.entry(tx)) })
 	}
-	if err == nil && len(b.After) == 0 && b.confirms(tx) {
+	changed := len(b.After) > 0 || b.repeats
+	if err == nil && !changed && b.confirms(tx) {
 		return b.confirm(tx)
 	}
-	if err != nil || len(b.After) == 0 && seen == nil {
+	if err != nil || !changed && seen == nil {
 		return err
 	}
-	if len(b.After) > 0 {
+	if changed {
 		b.To++
 		tx.LogRows()
 	}
@@ -283,7 +297,7 @@ func (b *batchWriter) part(n int) engine.Part {
 
 // merge upserts the rows by key.
 func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
-	u := newUpsert(tx, b.src)
+	u := newUpsert(tx, b.src, engine.NewLabelReport(tx.Schema()))
 	defer u.close()
 	// If the batch is a retry, only add missing rows. Replacing rows could overwrite changes that
 	// later batches made.
@@ -303,7 +317,7 @@ func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
 	if err := u.match(ctx); err != nil {
 		return err
 	}
-	b.corrects = u.corrections.found
+	b.corrects, b.repeats, b.Matured = u.corrections.found, u.report.HasChanges(), u.report.Matured()
 	b.Added, b.Replaced, b.Unchanged = u.newRows(), u.counts.replaced, u.counts.unchanged
 	if b.Added == 0 {
 		return nil

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
@@ -22,20 +21,27 @@ import (
 // person who runs the node can destroy any rows that still have none.
 //
 // This file implements the backfill for tables without a key column. Tables with a key column do
-// not need it, because an import replaces their rows.
+// not need it, because an import replaces their rows. Missing groups are filled in the same way.
 
 // mayGainOwners reports whether importing a file again could fill in missing row owners. r is the
 // file's earlier import. The result is true if the schema has changed since that import, and some
-// of the imported rows lack an owner.
+// of the imported rows lack an owner or a group.
 func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
-	digest, owners := sn.State().Schema.Digest(), forget.OwnersOf(sn.State().Schema)
-	if len(owners) == 0 || r.Schema == hex.EncodeToString(digest[:]) {
+	schema := sn.State().Schema
+	digest, owners, ungrouped := schema.Digest(), forget.OwnersOf(schema), lacksGroup(schema)
+	if !hasBackfill(schema) || r.Schema == hex.EncodeToString(digest[:]) {
 		return false
 	}
-	return importHasRow(sn, r.ID,
-		func(row schemas.Row, _ *engine.Meta) bool { return owners.Lacks(row) })
+	return importHasRow(sn, r.ID, func(row schemas.Row, _ *engine.Meta) bool {
+		return len(owners) > 0 && owners.Lacks(row) || ungrouped(row)
+	})
+}
+
+// hasBackfill reports whether the schema has an owner or group column.
+func hasBackfill(schema *schemas.Schema) bool {
+	return len(forget.OwnersOf(schema)) > 0 || schemas.GroupIndex(schema) >= 0
 }
 
 // importHasRow reports whether any row of an import, including hidden rows, matches the predicate.
@@ -64,20 +70,18 @@ type ownerBackfill struct {
 	// old is the earlier import of the same file, or nil if there is none. If it is set, the file
 	// is compared only with the rows of that import.
 	old    *engine.ImportRecord
-	owners forget.Owners
 	absent []string // the columns that the file lacks
 	paired bitset   // rows of the file that were matched with stored rows
 }
 
 func (f *fileWriter) newOwnerBackfill(old *engine.ImportRecord, absent []string) *ownerBackfill {
-	return &ownerBackfill{tx: f.tx, file: &f.file, old: old, owners: forget.OwnersOf(f.tx.Schema()),
-		absent: absent, paired: bitset{}}
+	return &ownerBackfill{tx: f.tx, file: &f.file, old: old, absent: absent, paired: bitset{}}
 }
 
 // run fills in the missing row owners. It returns the number of stored rows that it matched with
 // rows of the file.
 func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
-	if len(n.owners) == 0 {
+	if !hasBackfill(n.tx.Schema()) {
 		return 0, nil
 	}
 	blocks := slices.DeleteFunc(slices.Clone(n.tx.Base().InOrder()),
@@ -148,9 +152,12 @@ func (n *ownerBackfill) pair(
 // offset in that row, and the value.
 func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorter) error {
 	var places []int
-	for k, name := range n.owners.Names() {
-		if strings.Contains(names, "\n"+name+"\n") {
-			places = append(places, n.owners.Places()[k])
+	schema, lacking := n.tx.Schema(), namedIn(names)
+	for k := range schema.Columns {
+		if c := &schema.Columns[k]; lacking(c) {
+			for at, end := schema.Place(c.Name); at < end; at++ {
+				places = append(places, at)
+			}
 		}
 	}
 	return pairs.Each(func(r *sorter.Record) error {

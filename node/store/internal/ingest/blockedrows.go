@@ -59,7 +59,7 @@ func (f *fileWriter) noteBlocked(row schemas.Row) error {
 	}
 	// If the row does not fit the table's existing schema, it has a value that the table has never
 	// stored. No stored row can equal it, so there is nothing to compare.
-	if f.baseSchema.Check(row) != nil {
+	if schemas.CheckStored(f.baseSchema, row) != nil {
 		return nil
 	}
 	return b.rows.add(row, engine.Held)

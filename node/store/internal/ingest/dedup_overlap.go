@@ -47,7 +47,7 @@ func checkOverlap(
 	grown := slices.ContainsFunc(blocks,
 		func(b *engine.Block) bool { return b.ShapeID != tx.Shape().ID })
 	m := &rowMatcher{tx: tx, file: file.each, absent: absent, blocks: blocks, includes: everyRow,
-		skips:  func(column *schemas.Column) bool { return column.Owner && grown },
+		skips:  func(column *schemas.Column) bool { return (column.Owner || column.Group) && grown },
 		trusts: func(v overlap.Verdict) bool { return v.Overlaps }}
 	equal := 0
 	err := m.run(ctx, func(_, _ uint64) error {

@@ -47,7 +47,8 @@ type upsert struct {
 	// The `changed` field collects, for validation, the numeric values that a file adds or
 	// replaces. It is nil if the rows come from a batch instead of a file.
 	changed changedValues
-	review  *validate.Review // validation of the incoming rows; may be nil
+	review  *validate.Review    // validation of the incoming rows; may be nil
+	report  *engine.LabelReport // nil without a label delay
 
 	// The `corrections` field tracks replaced rows, so that a validation warning can be cleared
 	// once the rows that caused it are corrected. upsert.match initialises the field.
@@ -80,8 +81,8 @@ type upsert struct {
 	counts    struct{ replaced, unchanged, recognised int }
 }
 
-func newUpsert(tx *table.Tx, src *Source) *upsert {
-	return &upsert{tx: tx, name: src.Name, review: src.CSV.Review,
+func newUpsert(tx *table.Tx, src *Source, report *engine.LabelReport) *upsert {
+	return &upsert{tx: tx, name: src.Name, review: src.CSV.Review, report: report,
 		keys: schemas.NewKeys(tx.Schema()), byKey: tx.NewSorter(),
 		times: forget.TimesOf(tx.Schema()), histories: forget.HistoriesOf(tx.Schema()),
 		timeChanges: newTimeChanges(tx.Schema(), tx.Shape()),
@@ -98,6 +99,10 @@ func (u *upsert) close() {
 	}
 }
 
+// unlabelledBit marks an incoming row without a label. It is stored with the number of the row's
+// absent columns, which is at most maxAbsentSets.
+const unlabelledBit = 1 << 15
+
 // add registers the next incoming row for the merge, and returns the row's key. It also clears the
 // row's history columns, which hold sequences of ids derived from earlier rows. The argument
 // `absent` lists the columns that the row lacks.
@@ -113,6 +118,9 @@ func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, err
 	}
 	r := table.KeyRecord(key, n, u.hasher.hash(row)[0], uint64(line))
 	r[4] = uint64(u.absent.number(absent))
+	if u.report != nil && !u.report.Labelled(row) {
+		r[4] |= unlabelledBit
+	}
 	return key, u.byKey.Add(r)
 }
 
@@ -217,6 +225,7 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	if err != nil && !errors.Is(err, engine.ErrNoBlock) {
 		return err
 	}
+	now, confirmed := u.tx.Now().Unix(), false
 	for i := 0; err == nil && i < rows.Len(); i++ {
 		key, ok := table.RowKey(u.keys, rows.Row(i))
 		at := sort.Search(len(group), func(k int) bool { return group[k][1] >= key.High })
@@ -226,14 +235,24 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 				continue
 			}
 			u.setMatched(n)
-			absent := uint16(group[at][4])
+			absent, unlabelled := uint16(group[at][4]&^unlabelledBit), group[at][4]&unlabelledBit != 0
 			equal := u.hasher.hash(u.absent.without(absent, rows.Row(i)))[0] == group[at][3]
-			if u.onlyAdds || equal && !u.revives(rows, i) {
+			switch {
+			// A row without a label comes from an older export than a stored row that has one.
+			case u.onlyAdds, unlabelled && u.report.Labelled(rows.Row(i)):
 				u.counts.unchanged++
-			} else {
+			case equal && !u.revives(rows, i):
+				u.counts.unchanged++
+				confirmed = u.report.Repeat(rows.Row(i), &rows.Meta[i], now) || confirmed
+			default:
 				u.counts.replaced++
 				u.pending = append(u.pending, replacement{place: place, i: i, n: n, absent: absent})
 			}
+		}
+	}
+	if confirmed {
+		if err := u.tx.Rewrite(rows); err != nil {
+			return err
 		}
 	}
 	for _, r := range group {
@@ -278,7 +297,7 @@ func (u *upsert) full() bool { return len(u.pending)*(u.tx.Shape().Width()+6) >=
 // the stored rows are receiving key values for the first time. In that case, the keys are added to
 // the index, and the rows keep their arrival times.
 func (u *upsert) replace(newKeys bool) error {
-	all, now := u.pending, u.tx.Now().Unix()
+	all, now, label := u.pending, u.tx.Now().Unix(), u.tx.Schema().LabelPlace()
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
 	for i := range all {
 		row, err := u.row(all[i].n)
@@ -301,13 +320,15 @@ func (u *upsert) replace(newKeys bool) error {
 			if u.replaced != nil {
 				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}
-			copy(rows.Row(r.i), r.row)
-			if newKeys {
+			if m := &rows.Meta[r.i]; newKeys {
 				key, _ := table.RowKey(u.keys, r.row)
-				err = u.index.Note(key, place, rows.Meta[r.i].FirstSeen)
+				err = u.index.Note(key, place, m.FirstSeen)
+				u.report.Repeat(r.row, m, now)
 			} else {
-				rows.Meta[r.i].Arrived, rows.Meta[r.i].Hidden = now, 0
+				m.Arrived, m.Hidden = now, 0
+				u.report.Replace(rows.Row(r.i), r.row, m, label)
 			}
+			copy(rows.Row(r.i), r.row)
 		}
 		if err == nil {
 			err = u.tx.Rewrite(&rows)
@@ -400,7 +421,7 @@ func (u *upsert) mergeFile(
 	own := *staged.Import
 	own.ID = tx.NewImportID()
 	a := tx.AddImport(own)
-	a.Now = staged.Now
+	a.Now, a.Report = staged.Now, staged.Report
 	err = u.appendNewRows(ctx, a)
 	tx.DropImport(staged.Import.ID)
 	return a.Import, err

@@ -46,6 +46,9 @@ type Taken struct {
 	// Expired counts the rows that were skipped because they are older than the retention period.
 	// Blocked counts those that were skipped because their row owner was erased.
 	Expired, Blocked int
+	// Under the schema's label delay, Waiting counts the outcomes that were reported too early to be
+	// final. Matured counts the stored rows whose labels became final.
+	Waiting, Matured int
 
 	Grown growth.Grown // what the rows added to the table's schema
 	// Schema is the schema of the rows in the fields `Added`, `Before` and `After`. It is set in
@@ -65,15 +68,17 @@ func (im *Importer) GrowByOutcomes(
 		return Taken{}, err
 	}
 	defer tx.Abort()
+	at = im.table.Policy().Arrival(at)
 	plan := &feedbackPlan{shares: usualShares(tx.Base())}
 	if outcomes, err = admitOutcomes(tx, g, outcomes, &plan.Taken); err == nil {
-		plan.schema, plan.keys = tx.Schema(), newFeedbackKeys(tx)
+		plan.schema, plan.keys = tx.Schema(), newFeedbackKeys(tx, at.Unix())
 		defer plan.keys.close()
 		err = planOutcomes(tx, plan, outcomes, replace)
 	}
-	if err == nil && len(plan.writes)+plan.Corrected > 0 {
+	if err == nil && plan.hasChanges() {
 		tx.LogRows()
-		err = writeFeedback(tx, plan, im.table.Policy().Arrival(at))
+		plan.Matured = plan.keys.report.Matured()
+		err = writeFeedback(tx, plan, at)
 	} else {
 		plan.Grown = nil
 	}
@@ -91,6 +96,10 @@ type feedbackPlan struct {
 	keys    *feedbackKeys
 	writes  []feedbackRow
 	removed []feedbackRow
+}
+
+func (p *feedbackPlan) hasChanges() bool {
+	return len(p.writes)+p.Corrected > 0 || p.keys.report.HasChanges()
 }
 
 // feedbackRow is a stored or planned feedback row.
@@ -171,7 +180,7 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 		}
 		plan.noteGiven(given)
 	}
-	if !replace && len(plan.writes)+plan.Expired+plan.Blocked == 0 {
+	if !replace && !plan.hasChanges() && plan.Expired+plan.Blocked == 0 {
 		return ErrAnswered
 	}
 	return nil
@@ -233,6 +242,11 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	at, meta := p.schema.LabelPlace(), engine.Meta{}
 	var inputs schemas.Row
 	var labels []float64
+	report, now := p.keys.report, p.keys.now
+	// An outcome that was reported before its label delay may still change.
+	if len(known) > 0 && !o.Basket && report.Provisional(known[0].row, &known[0].meta) {
+		replace = true
+	}
 	// o.Rows is empty if every row was dropped because the table already has another row with the
 	// same key.
 	if len(o.Rows) > 0 {
@@ -252,17 +266,25 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	if len(labels) > 1 && !o.Basket {
 		return ErrAnswered
 	}
+	if report != nil && len(o.Rows) > 0 && report.Due(inputs) > now {
+		p.Waiting++
+	}
 	var added, after []schemas.Row
 	corrected := p.Corrected
 	for i, label := range labels {
 		a := feedbackRow{key: itemKey(o.ID, i), row: slices.Clone(inputs), meta: meta}
 		a.row[at], after = label, append(after, a.row)
 		a.meta.Part = p.partOf(o.ID, a.row, i, known)
+		confirmed := i < len(known) && report.Repeat(a.row, &a.meta, now)
 		switch {
+		case i >= len(known) && report != nil:
+			added, a.meta.Arrived = append(added, a.row), now
 		case i >= len(known):
 			added = append(added, a.row)
 		case known[i].row[at] != label:
 			a.place, p.Corrected = known[i].place, p.Corrected+1
+		case confirmed:
+			a.place = known[i].place
 		default:
 			continue
 		}
@@ -357,7 +379,9 @@ func correctFeedback(
 		a, edited := edit[rows.FeedbackKey(i)]
 		if a.row != nil {
 			copy(rows.Row(i), a.row)
-			rows.Meta[i].Part = a.meta.Part
+			m := &rows.Meta[i]
+			m.Part, m.Arrived, m.Waiting, m.Matured = a.meta.Part, a.meta.Arrived, a.meta.Waiting,
+				a.meta.Matured
 		}
 		return edited && a.row == nil
 	})

@@ -23,14 +23,17 @@ type feedbackKeys struct {
 	// `labels` maps each row key seen so far in the current request to its label.
 	labels map[keyindex.Key]float64
 	rows   engine.Rows // the last block read, including corrections
+
+	report *engine.LabelReport // nil without a label delay
+	now    int64               // when the feedback arrived
 }
 
-func newFeedbackKeys(tx *table.Tx) *feedbackKeys {
+func newFeedbackKeys(tx *table.Tx, now int64) *feedbackKeys {
 	if tx.Schema() == nil {
 		return &feedbackKeys{}
 	}
 	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.Schema()),
-		labels: map[keyindex.Key]float64{}}
+		labels: map[keyindex.Key]float64{}, report: engine.NewLabelReport(tx.Schema()), now: now}
 }
 
 // keyOf returns the key of a row, if it has one. It opens the index on first use.
@@ -99,7 +102,8 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 
 // elsewhere reports whether the table has a row with the given row key. It ignores the rows already
 // stored for the current outcome (`known`). If the row that it finds has a different label, it
-// returns an error, or corrects the label if `replace` is true.
+// returns an error, or corrects the label if `replace` is true. A label that is missing, or was
+// reported before its label delay, is always corrected.
 func (f *feedbackKeys) elsewhere(
 	key keyindex.Key, label float64, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {
@@ -113,21 +117,26 @@ func (f *feedbackKeys) elsewhere(
 		return false, err
 	}
 	for i := range f.rows.Len() {
-		row, at := f.rows.Row(i), f.tx.Schema().LabelPlace()
+		row, m, at := f.rows.Row(i), &f.rows.Meta[i], f.tx.Schema().LabelPlace()
 		switch own, ok := table.RowKey(f.keys, row); {
 		case !ok || own != key:
 			continue
 		case slices.ContainsFunc(known,
 			func(a feedbackRow) bool { return a.key == f.rows.FeedbackKey(i) }):
 			return false, nil
+		case row[at] == label && f.report.Repeat(row, m, f.now):
+			return true, f.tx.Rewrite(&f.rows)
 		case row[at] == label:
 			return true, nil
-		case !replace:
+		case !replace && !f.report.Provisional(row, m):
 			return true, fmt.Errorf("%w: a stored row with the same key has a different outcome",
 				ErrAnswered)
 		}
 		taken.Before = append(taken.Before, slices.Clone(row))
 		row[at] = label
+		if f.report.Repeat(row, m, f.now); m.Waiting {
+			taken.Waiting++
+		}
 		taken.After, taken.Corrected = append(taken.After, slices.Clone(row)), taken.Corrected+1
 		return true, f.tx.Rewrite(&f.rows)
 	}

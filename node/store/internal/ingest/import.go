@@ -34,9 +34,9 @@ type Imported struct {
 	// Recognised is the number of stored rows that received a key from this file. These rows were
 	// stored before the table had a key, and were matched to the file's rows by their values.
 	Recognised int `json:"recognised"`
-	// Named is the number of stored rows whose missing owner (customer) was filled in from this
-	// file. This happens only in tables without a key column. Stored rows are matched to the file's
-	// rows by their values.
+	// Named is the number of stored rows whose missing owner (customer) or group was filled in from
+	// this file. This happens only in tables without a key column. Stored rows are matched to the
+	// file's rows by their values.
 	Named   int `json:"named,omitempty"`
 	Expired int `json:"expired"` // rows skipped as older than the retention period
 	Blocked int `json:"blocked"` // rows skipped because their row owner was erased
@@ -44,6 +44,10 @@ type Imported struct {
 	// they belong to an erased customer. The original erasure missed these rows, because they were
 	// stored without a row owner.
 	Erased int `json:"erased,omitempty"`
+	// Matured is the number of stored rows whose labels this file made final under the schema's
+	// label delay. Waiting is the number of the table's rows whose outcome is still not known.
+	Matured int `json:"matured,omitempty"`
+	Waiting int `json:"waiting,omitempty"`
 	// Overlap is a warning that some rows may be duplicates, with advice on what to do. It is
 	// usually empty.
 	Overlap string `json:"overlap,omitempty"`
@@ -69,7 +73,7 @@ func (i Imported) String() string {
 		text += fmt.Sprintf(", %d matched to stored rows without a key", i.Recognised)
 	}
 	if i.Named > 0 {
-		text += fmt.Sprintf(", %d matched to stored rows without a customer", i.Named)
+		text += fmt.Sprintf(", %d matched to stored rows without a customer or group", i.Named)
 	}
 	if i.Skipped.Rows > 0 {
 		text += fmt.Sprintf(", %s skipped", format.Count(i.Skipped.Rows, "bad row"))
@@ -86,6 +90,7 @@ func (i Imported) String() string {
 	if i.Erased > 0 {
 		text += fmt.Sprintf(", %s of these customers erased", format.Count(i.Erased, "stored row"))
 	}
+	text += waitingText(i.Matured, i.Waiting)
 	if len(i.Grown) > 0 {
 		text += "; " + i.Grown.String()
 	}
@@ -222,6 +227,9 @@ func (im *Importer) importRows(
 	err = errors.Join(err, ctx.Err())
 	if err == nil && admitted+f.gate.Expired+f.gate.Blocked == 0 {
 		err = noRows(f.baseSchema, src.Name, src.withoutTotals(skipped))
+	}
+	if err == nil {
+		err = checkGroupOwners(f.owners, f.baseSchema, &src, &skipped)
 	}
 	done.Skipped = skipped
 	if err == nil && admitted > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"time"
 
 	"choir.example/internal/data/growth"
@@ -29,6 +30,7 @@ type fileWriter struct {
 	upsert *upsert // nil if the table has no key
 
 	blocked blockedRows
+	owners  *table.GroupOwners
 
 	sheetWarnings []string // warnings about rows that a sheet may share with other sheets
 
@@ -58,8 +60,12 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, gate: tx.NewGate(),
 		part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
 		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
+	f.owners = im.table.NewGroupOwners(tx.Schema())
+	if report := f.file.to.Report; report != nil {
+		report.AsOf = math.MinInt64 // add raises it to the time of the newest row
+	}
 	if tx.Schema().Keyed() {
-		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src), true
+		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src, f.file.to.Report), true
 		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.Schema(), tx.Shape())
 		// Ignore an error here. The saved format options are loaded again when the file is read,
 		// and the error is reported then.
@@ -73,11 +79,18 @@ func (f *fileWriter) close() {
 	if f.upsert != nil {
 		f.upsert.close()
 	}
+	f.owners.Close()
 	f.tx.Abort()
 }
 
 // add stages one row, unless it is expired or blocked by a tombstone.
 func (f *fileWriter) add(line int, row schemas.Row) error {
+	if report := f.file.to.Report; report != nil {
+		report.AsOf = report.Newest(report.AsOf, row, f.file.to.Now)
+	}
+	if err := f.owners.Add(line, row); err != nil {
+		return err
+	}
 	blocked := f.gate.Blocked
 	admitted := f.gate.Admit(row, f.src.timing())
 	f.file.count(admitted)
@@ -106,7 +119,7 @@ func (f *fileWriter) commit(
 	if r.Sheet != "" {
 		r.Forms = sheetFormatOf(skipped, f.tx.Schema())
 	}
-	err := f.file.assignParts(ctx)
+	err := f.file.finish(ctx)
 	if err == nil {
 		err = f.tx.Lock(ctx)
 	}
@@ -125,7 +138,9 @@ func (f *fileWriter) commit(
 	if err == nil {
 		done.Erased, err = f.blocked.destroyCopies(ctx, skipped.Absent)
 	}
-	unchanged := done.Added+done.Replaced+done.Recognised+done.Named+done.Erased == 0
+	f.countWaiting(&done)
+	unchanged := done.Added+done.Replaced+done.Recognised+done.Named+done.Erased == 0 &&
+		!f.file.to.Report.HasChanges()
 	switch {
 	case err != nil:
 		return Imported{}, err
@@ -220,6 +235,11 @@ func (f *fileWriter) mergeKeyless(
 	}
 	staged, known := f.file.to.Import, n.paired.count()
 	done.Named, done.Replaced, done.Added = done.Named+named, done.Replaced+filled, done.Added-known
+	if old != nil && named > 0 && done.Added > 0 && schemas.GroupIndex(f.tx.Schema()) >= 0 {
+		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("%s of %s matched no stored "+
+			"row; to store them with their groups, run choir data delete %s and import the file again",
+			format.Count(done.Added, "row"), f.src.Name, old.ID))
+	}
 	if old != nil || done.Added == 0 {
 		done.Added = 0
 		f.tx.DropImport(staged.ID)

@@ -39,7 +39,7 @@ func appendLostRows(
 			old.ID, format.Count(old.Lost, "row"), lacks)
 	}
 	to := tx.AppendTo(old.ID)
-	to.Now, to.Import.Lost = old.Time.Unix(), 0
+	to.Now, to.Import.Lost, to.Report = old.Time.Unix(), 0, file.to.Report
 	next := file.numbers()
 	err := file.each(func(n int, row schemas.Row) error {
 		number := next()

@@ -117,7 +117,10 @@ func (im *Importer) successor(
 			"use the stored schema, use another directory, or delete all imports first",
 			im.table.Path(), held.Name, schema.Name, table.SchemaDifference(schema, older, "store"))
 	}
-	return schema.After(older).WithZone(cmp.Or(given.Zone(), held.Zone())), nil
+	schema = schema.After(older)
+	// The label delay cannot be removed, because stored rows may be waiting or lack a label.
+	schema.LabelDelay = cmp.Or(given.LabelDelay, held.LabelDelay)
+	return schema.WithZone(cmp.Or(given.Zone(), held.Zone())), nil
 }
 
 func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
@@ -126,9 +129,27 @@ func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 		err = cmp.Or(tx.InvalidateKeyIndex(next.schema), noteAddedColumns(tx, next.schema),
 			clearFileZone(tx, next.schema),
 			useArrowZones(tx, next.schema), noteHashedColumns(tx, next.schema))
+		held := tx.Schema()
 		tx.SetSchema(next.schema)
+		if err == nil && held != nil {
+			err = applyRowRules(tx, held)
+		}
 	}
 	return err
+}
+
+// applyRowRules updates the stored rows after the schema `held` has been replaced by one with a
+// longer label delay, or without inheritance.
+func applyRowRules(tx *table.Tx, held *schemas.Schema) error {
+	if schemas.Inherits(held) && !schemas.Inherits(tx.Schema()) {
+		for _, r := range tx.Imports() {
+			tx.EditImport(r.ID).Inherited = true
+		}
+	}
+	if schemas.LabelDelay(tx.Schema()) > schemas.LabelDelay(held) {
+		return tx.ApplyLongerDelay(context.Background())
+	}
+	return nil
 }
 
 // addedColumnsValue is the name under which the table stores a list of the columns that some stored

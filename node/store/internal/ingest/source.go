@@ -131,7 +131,7 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 	if err != nil {
 		return validate.Skipped{}, err
 	}
-	how.Growth = g
+	how.Growth, how.KeepOpen = g, schema.LabelDelay != ""
 	if how.Room == nil {
 		how.Room = &readers.Room{Dir: filepath.Dir(im.table.Path()), Reserve: im.table.CheckSpace}
 	}
@@ -144,6 +144,9 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 		return add(line, row)
 	}
 	read, err := in.src.Format.Read(in, in.src.Name, schema, how, each)
+	if how.KeepOpen {
+		read.NoOutcome = 0 // these rows are stored, not skipped
+	}
 	switch zone := cmp.Or(read.Zone, schema.Zone()); {
 	// A batch must not change the table's saved format options, so discard the options that were
 	// detected in it.

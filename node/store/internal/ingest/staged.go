@@ -127,23 +127,31 @@ func (f *stagedRows) drop(marked bitset) error {
 	return nil
 }
 
-// assignParts assigns a split to each row that has none, based on the file's digest and the row's
-// position. No rows can be added afterwards.
-func (f *stagedRows) assignParts(ctx context.Context) error {
+// finish sets the metadata that depends on the whole file. It assigns a split to each row that has
+// none, based on the file's digest and the row's position. It also decides which rows wait for their
+// outcome. No rows can be added afterwards.
+func (f *stagedRows) finish(ctx context.Context) error {
 	if err := f.to.Close(); err != nil {
 		return err
 	}
 	var rows engine.Rows
 	number := f.numbers()
-	for _, b := range f.tx.Blocks() {
-		if b.ImportID != f.to.Import.ID || b.AllAssigned() {
+	for _, place := range f.places {
+		if b := f.tx.Block(place); b.AllAssigned() && b.Waiting() == 0 {
+			for range b.Len() {
+				number()
+			}
 			continue
 		}
-		if err := cmp.Or(ctx.Err(), f.tx.Read(b.Place, &rows)); err != nil {
+		if err := cmp.Or(ctx.Err(), f.tx.Read(place, &rows)); err != nil {
 			return err
 		}
 		for i := range rows.Meta {
-			rows.Meta[i].Part = f.to.Import.PartOf(number())
+			m, n := &rows.Meta[i], number()
+			if m.Part == "" {
+				m.Part = f.to.Import.PartOf(n)
+			}
+			f.to.Report.Add(rows.Row(i), m)
 		}
 		if err := f.tx.Rewrite(&rows); err != nil {
 			return err

@@ -296,7 +296,7 @@ func (re *streamReader) takeBlock(body []byte) error {
 	}
 	for i, m := range rows.Meta {
 		re.got++
-		if re.lenient.Check(rows.Row(i)) != nil || engine.CheckPart(m.Part) != nil {
+		if schemas.CheckStored(re.lenient, rows.Row(i)) != nil || engine.CheckPart(m.Part) != nil {
 			return re.unfit()
 		}
 		if rows.FeedbackKey(i) != (engine.FeedbackKey{}) {

@@ -87,6 +87,8 @@ type OwnedRow struct {
 	// Hidden is true if the row is stored but no longer used, for example while it awaits
 	// destruction.
 	Hidden bool `json:"hidden,omitempty"`
+	// Waiting is true if the row is not used yet, because its outcome is not known.
+	Waiting bool `json:"waiting,omitempty"`
 	// Values maps each column to a number, string or boolean, a list of these, or nil for a missing
 	// value.
 	Values map[string]any `json:"values"`
@@ -231,7 +233,7 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 		if values {
 			found.Rows = append(found.Rows, OwnedRow{From: pass.Base().Import(b.ImportID).File,
 				Part: m.Part, Arrived: time.Unix(m.Arrived, 0).UTC(), Hidden: m.Hidden != 0,
-				Values: describer.Values(row)})
+				Waiting: m.Waiting, Values: describer.Values(row)})
 		}
 	})
 }

@@ -26,6 +26,12 @@ func CheckStableSplit(st *engine.State) error {
 	return nil
 }
 
+// HasInherited reports whether rows of the table may hold values from other rows of their group.
+func HasInherited(st *engine.State) bool {
+	return st.Schema != nil && schemas.Inherits(st.Schema) ||
+		st.FindImport(func(r *engine.ImportRecord) bool { return r.Inherited }) != nil
+}
+
 // TrainsPrivately reports whether a differentially private job trains on a block. This is the case
 // if the block's import assigns any rows to the training split. The job still skips any test rows
 // in the block.
@@ -44,8 +50,11 @@ func (t *Table) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	if err := CheckStableSplit(sn.State()); err != nil {
 		return nil, err
 	}
+	delay := engine.NewLabelReport(sn.State().Schema)
 	rows, err := copyRows(sn, func(b *engine.Block) bool { return TrainsPrivately(sn.State(), b) },
-		func(m *engine.Meta) bool { return m.Part != engine.Held })
+		func(row schemas.Row, m *engine.Meta) bool {
+			return m.Part != engine.Held && !delay.Provisional(row, m)
+		})
 	if terms != nil {
 		var invalid []int
 		convert(rows, terms, schema, func(i int) { invalid = append(invalid, i) })

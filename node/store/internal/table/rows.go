@@ -32,11 +32,12 @@ func (t *Table) rowsIn(
 	if err == nil {
 		rows, err = copyRows(sn,
 			func(b *engine.Block) bool { return gathers || b.CountIn(part) > 0 },
-			func(m *engine.Meta) bool {
-				if m.Part == part || gathers {
-					mine = append(mine, m.Part == part)
+			func(_ schemas.Row, m *engine.Meta) bool {
+				wanted := m.Part == part && !m.Waiting
+				if wanted || gathers {
+					mine = append(mine, wanted)
 				}
-				return m.Part == part || gathers
+				return wanted || gathers
 			})
 	}
 	if err != nil {
@@ -72,7 +73,7 @@ func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, inval
 
 // copyRows returns copies of the visible rows that both wantBlock and wantRow select.
 func copyRows(
-	sn *engine.Snapshot, wantBlock func(*engine.Block) bool, wantRow func(*engine.Meta) bool,
+	sn *engine.Snapshot, wantBlock func(*engine.Block) bool, wantRow Predicate,
 ) ([]schemas.Row, error) {
 	rows := []schemas.Row{}
 	var batch engine.Rows
@@ -80,10 +81,10 @@ func copyRows(
 		if !wantBlock(b) {
 			continue
 		}
-		if err := sn.Read(i, &batch.Batch); err != nil {
+		if err := sn.ReadWithWaiting(i, &batch.Batch); err != nil {
 			return nil, err
 		}
-		batch.DeleteFunc(func(k int) bool { return !wantRow(&batch.Meta[k]) })
+		batch.DeleteFunc(func(k int) bool { return !wantRow(batch.Row(k), &batch.Meta[k]) })
 		for values := range slices.Chunk(slices.Clone(batch.Values()), sn.State().Shape.Width()) {
 			rows = append(rows, values)
 		}
@@ -189,9 +190,9 @@ func (t *Table) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Hold
 	skip := 0
 	if limit > 0 {
 		skip = sn.State().Count(engine.Train) + sn.State().Count(engine.Validation) +
-			sn.State().Count(engine.Held) - limit
+			sn.State().Count(engine.Held) + sn.State().Waiting() - limit
 	}
-	if err := sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
+	if err := sn.ScanWithWaiting(func(row schemas.Row, _ *engine.Meta) error {
 		if skip--; skip < 0 {
 			// Use the converted row even if it lacks a required value, because it still shows that
 			// the customer has the item.

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -10,15 +11,31 @@ import (
 // Misfit returns the reason why a table's schema (own) is incompatible with the schema of a job or
 // model. It returns "" if the schemas are compatible.
 func Misfit(own, job *schemas.Schema) string {
-	switch hashed := hashedWhereNeeded(own, job); {
-	case hashed != "":
-		return hashed
+	switch lacking := cmp.Or(hashedWhereNeeded(own, job), ruleLacking(own, job)); {
+	case lacking != "":
+		return lacking
 	case own.Grow:
 		return growingMisfit(own, job)
 	case own.Covers(job):
 		return ""
 	}
 	return SchemaDifference(own, job, "job")
+}
+
+// ruleLacking describes a job's label delay or group that the table does not apply. Both act when
+// rows are stored, so a job cannot add them.
+func ruleLacking(own, job *schemas.Schema) string {
+	if schemas.LabelDelay(own) < schemas.LabelDelay(job) {
+		return fmt.Sprintf("the job has labelDelay %s, but the table has %s; set it with choir data "+
+			"schema", ShortName(job.LabelDelay), ShortName(cmp.Or(own.LabelDelay, "none")))
+	}
+	if k := schemas.GroupIndex(job); k >= 0 {
+		if c := ColumnsByName(own)[job.Columns[k].Name]; c == nil || !c.Group {
+			return fmt.Sprintf("column %s is not the table's group column; set group: true on it with "+
+				"choir data schema", ShortName(job.Columns[k].Name))
+		}
+	}
+	return ""
 }
 
 func growingMisfit(own, job *schemas.Schema) string {

@@ -83,4 +83,6 @@ func (tx *Tx) Now() time.Time { return tx.table.Now() }
 func (tx *Tx) Dir() string { return filepath.Dir(tx.table.Path()) }
 
 // NewSorter returns an external sorter that keeps its temporary files in the table's directory.
-func (tx *Tx) NewSorter() *sorter.Sorter { return sorter.New(tx.Dir()) }
+func (tx *Tx) NewSorter() *sorter.Sorter { return tx.table.newSorter() }
+
+func (t *Table) newSorter() *sorter.Sorter { return sorter.New(filepath.Dir(t.Path())) }

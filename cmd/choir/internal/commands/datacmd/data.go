@@ -10,6 +10,7 @@ import (
 type Command struct {
 	Import   tableimport.Command `cmd:"" help:"Import a data file into the node's private store."`
 	List     listCommand         `cmd:"" help:"List tables and their imports."`
+	Complete completeCommand     `cmd:"" help:"Declare that a table with a label delay has all outcomes up to a date."`
 	Delete   deleteCommand       `cmd:"" help:"Delete an import and destroy its encryption key."`
 	Drop     dropCommand         `cmd:"" help:"Drop a table and destroy its encryption keys."`
 	Show     showCommand         `cmd:"" help:"Show the data that the node holds about a customer."`

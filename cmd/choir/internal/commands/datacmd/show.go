@@ -80,6 +80,8 @@ func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
 		part := string(row.Part)
 		if row.Hidden {
 			part += " (hidden)"
+		} else if row.Waiting {
+			part += " (waiting)"
 		}
 		cells := []any{row.From, row.Arrived.Format(time.RFC3339), part}
 		for _, column := range rows.Columns {

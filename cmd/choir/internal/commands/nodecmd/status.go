@@ -85,6 +85,9 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	fmt.Fprintln(t.Out)
 	view.PrintTableRows(t.Out, s.Tables)
+	for _, warning := range s.RowWarnings {
+		fmt.Fprintln(t.Out, "warning:", warning)
+	}
 	view.PrintZones(t.Out, s.Tables)
 	if s.Hours != "" {
 		fmt.Fprintln(t.Out, "training hours:", s.Hours)

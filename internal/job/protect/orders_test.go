@@ -1,0 +1,30 @@
+package protect
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
+)
+
+func TestPrivateJobsOnInheritedAndDelayedRows(t *testing.T) {
+	for _, c := range []struct {
+		inherit bool
+		user    string
+		window  int
+		want    string
+	}{
+		{true, "", 0, "set user"}, {true, "who", 60, "remove window"}, {true, "who", 0, "<nil>"},
+		{false, "", 30, "set a longer window"}, {false, "", 31, "<nil>"},
+	} {
+		s := &schemas.Schema{LabelDelay: "30d", Columns: []schemas.Column{
+			{Name: "who", Owner: true, Required: true}, {Name: "total", Inherit: c.inherit}}}
+		err := CheckSchema(fedavg.Privacy{Protect: fedavg.ProtectExample, User: c.user,
+			Window: c.window}, s)
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

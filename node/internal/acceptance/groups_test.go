@@ -1,0 +1,26 @@
+package acceptance
+
+import (
+	"slices"
+	"testing"
+
+	"choir.example/internal/data/schemas"
+)
+
+// The new model is worse on three of four orders. Counting their 200 lines as independent samples
+// would make that significant.
+func TestAComparisonCountsGroups(t *testing.T) {
+	before := measurement{losses: slices.Repeat([]float32{1}, 200)}
+	var byLine, byOrder measurement
+	for i := range 200 {
+		byLine.losses = append(byLine.losses, []float32{2, 2, 2, .5}[i%4])
+		byLine.groups.add(nil)
+		byOrder.groups.add(schemas.Row{float64(i % 4)})
+	}
+	byOrder.losses = byLine.losses
+	_, _, _, lines := byLine.clearlyWorse(before, minZScore)
+	_, _, _, orders := byOrder.clearlyWorse(before, minZScore)
+	if !lines || orders {
+		t.Errorf("clearly worse: %v by line, %v by order", lines, orders)
+	}
+}

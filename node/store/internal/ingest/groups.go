@@ -1,0 +1,46 @@
+package ingest
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
+	"choir.example/node/store/internal/table"
+)
+
+// checkGroupOwners adds a warning if a group of the source has rows of several owners. If rows
+// inherit values, it returns an error instead, because one customer's values would be stored in
+// another customer's row. Neither an erasure nor a private job could account for them.
+func checkGroupOwners(
+	owners *table.GroupOwners, schema *schemas.Schema, src *Source, read *validate.Skipped,
+) error {
+	mixed, lines, err := owners.Mixed()
+	if err != nil || mixed == 0 {
+		return err
+	}
+	text := fmt.Sprintf("%s: %s have the same %s but different customers (%s in total); correct "+
+		"these rows, or choose a group column that identifies one order", src.Name,
+		twoLines(src.CSV.Place, lines), schema.Columns[schemas.GroupIndex(schema)].Name,
+		format.Count(mixed, "such group"))
+	if schemas.Inherits(schema) {
+		return usererr.WithKind(errors.New(text), importlog.BadRows)
+	}
+	read.Warnings = append(read.Warnings, text)
+	return nil
+}
+
+// lacksGroup returns a test for rows that have no value in the schema's group column. No row passes
+// it if the schema has no such column.
+func lacksGroup(schema *schemas.Schema) func(schemas.Row) bool {
+	k := schemas.GroupIndex(schema)
+	if k < 0 {
+		return func(schemas.Row) bool { return false }
+	}
+	at, _ := schema.Place(schema.Columns[k].Name)
+	return func(row schemas.Row) bool { return math.IsNaN(row[at]) }
+}

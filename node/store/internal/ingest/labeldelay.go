@@ -1,0 +1,43 @@
+package ingest
+
+import (
+	"fmt"
+
+	"choir.example/internal/present/format"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
+)
+
+// countWaiting adds the state of the table's labels to the result of an import, which has been
+// merged but not committed. It warns of rows that this file should have made mature.
+func (f *fileWriter) countWaiting(done *Imported) {
+	report, tx := f.file.to.Report, f.tx
+	if report == nil {
+		return
+	}
+	read := func(b *engine.Block, rows *engine.Rows) error { return tx.Read(b.Place, rows) }
+	w := table.CountWaiting(tx.Schema(), tx.Blocks(), read, report.AsOf)
+	done.Matured, done.Waiting = report.Matured(), w.Rows
+	var text string
+	switch {
+	case !tx.Schema().Keyed() && w.Rows > 0:
+		text = format.Count(w.Rows, "row") + " may never mature: "
+	case w.Unreported > 0:
+		text = fmt.Sprintf("%s lacks %s whose label delay has ended; ", f.src.Name,
+			format.Count(w.Unreported, "waiting row"))
+	default:
+		return
+	}
+	done.Skipped.Warnings = append(done.Skipped.Warnings, text+table.MaturityHint(tx.Schema()))
+}
+
+// waitingText describes the effects of the label delay, as a suffix for the import summary.
+func waitingText(matured, waiting int) (text string) {
+	if matured > 0 {
+		text += fmt.Sprintf("; %s matured", format.Count(matured, "stored row"))
+	}
+	if waiting > 0 {
+		text += fmt.Sprintf("; the table has %s waiting for an outcome", format.Count(waiting, "row"))
+	}
+	return text
+}
