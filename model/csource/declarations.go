@@ -57,6 +57,9 @@ func declarations(m *model.Model, fields []field, stack int) string {
 		if zone := m.Schema.Zone(); f.Part != "" && zone != "" {
 			values += "; in time zone " + quoted(zone)
 		}
+		if how := schemas.Derivation(f.Column); how != "" {
+			values += "; derived as " + quoted(strings.ReplaceAll(how, `"`, ""))
+		}
 		if f.Required {
 			values += "; required"
 		}

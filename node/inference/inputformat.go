@@ -22,6 +22,7 @@ import (
 type inputFormat struct {
 	name            string
 	foldsCategories bool // whether categories are matched ignoring case and spaces
+	foldsWidth      bool // see Schema.FoldWidth
 
 	mu       sync.Mutex // guards the fields below
 	from, to *schemas.Schema
@@ -37,7 +38,7 @@ func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 	defer z.mu.Unlock()
 	if z.from != s {
 		to := *s.WithZone(z.name)
-		to.Grow = z.foldsCategories
+		to.Grow, to.FoldWidth = z.foldsCategories, z.foldsWidth
 		z.from, z.to = s, &to
 	}
 	return z.to
@@ -55,8 +56,10 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	in = withoutIgnored(in, table.Schema(), m.model.Schema)
 	name, folds := table.Schema().Zone(), scoring.FoldsAllCategories(table.Schema())
 	in.format = m.format.Load()
-	if in.format == nil || in.format.name != name || in.format.foldsCategories != folds {
-		in.format = &inputFormat{name: name, foldsCategories: folds}
+	width := table.Schema().FoldWidth
+	if z := in.format; z == nil || z.name != name || z.foldsCategories != folds ||
+		z.foldsWidth != width {
+		in.format = &inputFormat{name: name, foldsCategories: folds, foldsWidth: width}
 		m.format.Store(in.format)
 	}
 	return in

@@ -95,8 +95,8 @@ func integerContents[T int64 | uint64](all []T) schemas.Values {
 	return integers(make([]float64, len(all)), func(i int) T { return all[i] })
 }
 
-// checkPrecision rejects ids and categories that are too large to be represented exactly in an FP32
-// or FP16 tensor.
+// checkPrecision rejects ids, categories and end dates that are too large to be represented exactly
+// in an FP32 or FP16 tensor.
 func (t *Tensor) checkPrecision(s *schemas.Schema, v *schemas.Values) error {
 	var limit float64
 	switch t.Datatype {
@@ -109,7 +109,7 @@ func (t *Tensor) checkPrecision(s *schemas.Schema, v *schemas.Values) error {
 	}
 	large := func(x float64) bool { return math.Abs(x) >= limit }
 	names := func(c schemas.Column) bool {
-		return c.Name == t.Name && c.Kind != schemas.Numeric && c.Kind != schemas.Time
+		return c.Name == t.Name && (c.Kind != schemas.Numeric && c.Kind != schemas.Time || c.Since != "")
 	}
 	if slices.ContainsFunc(v.Numbers, large) && slices.ContainsFunc(s.Columns, names) {
 		return fmt.Errorf("input %s: the values are too large for %s and may have lost digits; send "+

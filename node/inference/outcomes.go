@@ -105,5 +105,9 @@ func (o *outcome) label(sent *inputRestorer, row schemas.Row, v any) error {
 		o.Rows = append(o.Rows, labelled)
 	}
 	o.labels = items
+	// A date was read in the table's time zone, which the release may not share. Keep the result.
+	if own := sent.growth.Schema(); own.LabelColumn().Since != "" {
+		o.labels = []any{schemas.ToText(own.LabelColumn(), o.Rows[0][own.LabelPlace():])}
+	}
 	return nil
 }

@@ -193,15 +193,17 @@ var datatypes = map[schemas.Kind]string{
 // like 2026-03-04T20:15:00+01:00, although Unix seconds are still accepted.
 func (m *release) inputs() (inputs []Tensor) {
 	columns := m.model.Schema.Columns
-	parts := slices.ContainsFunc(columns, func(c schemas.Column) bool { return c.Part != "" })
+	zoned := slices.ContainsFunc(columns,
+		func(c schemas.Column) bool { return c.Part != "" || c.Since != "" })
 	for _, c := range columns {
 		if c.Name == m.model.Schema.Label {
 			continue
 		}
 		in := Tensor{Name: c.Name, Datatype: datatypes[c.Kind], Shape: []int{-1}}
 		// Declare the input as a string if it is a time that needs a time zone, or if its values,
-		// such as ids, may be strings.
-		if parts && c.Kind == schemas.Time || c.Hashed || len(c.Categories) > 0 {
+		// such as ids and the cells of derived columns, may be strings.
+		if zoned && c.Kind == schemas.Time || c.Hashed || len(c.Categories) > 0 ||
+			schemas.IsDerived(&c) {
 			in.Datatype = "BYTES"
 		}
 		inputs = append(inputs, in)

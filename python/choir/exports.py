@@ -29,6 +29,7 @@ def feed(session: Any, rows: Any) -> dict[str, Any]:
     """Returns the inputs of an onnxruntime session for rows: a data frame, or mappings by column name.
 
     A value that is absent, None, NaN or empty is missing. A history is a list, the oldest id first.
+    A column with oneOf, filled, duration or since takes its derived value: a bool or a number.
     ValueError names a value that the graph cannot take.
     """
     model = json.loads(session.get_modelmeta().custom_metadata_map.get("choir", "{}"))
@@ -41,6 +42,7 @@ def feed(session: Any, rows: Any) -> dict[str, Any]:
     if strange:
         raise ValueError(f"the model has no column {', '.join(sorted(map(str, strange)))}")
     flags = _false_if_missing(schema, base64.b64decode(model.get("statistics", "")))
+    flags += [name for name, column in columns.items() if column.get("filled")]
     rows = [{**row, **{name: False for name in flags if _missing(row.get(name))}} for row in rows]
     return {wanted.name: _input(wanted, columns, rows) for wanted in session.get_inputs()}
 
@@ -72,10 +74,19 @@ def _input(wanted: Any, columns: Mapping[str, Column], rows: list[Mapping[str, A
                 raise ValueError("the value is missing")
             if _missing(value) and "part" in column and not _missing(row.get(column["of"])):
                 raise ValueError(f"pass the {column['part']} of {column['of']}; the graph cannot parse times")
+            if not _missing(value) and not _is_derived(column, value):
+                raise ValueError(f"{value!r} is a raw cell; pass the derived bool or number")
             values.append(read(None if _missing(value) else value))
         except (TypeError, ValueError) as error:
             raise ValueError(f"row {number}: input {wanted.name}: {error}") from None
     return np.array(values, _TYPES[wanted.type]).reshape(len(rows), column.get("length", 1))
+
+
+def _is_derived(column: Column, value: Any) -> bool:
+    """Returns False for a raw cell that could be mistaken for its derived value, such as the rating 1."""
+    if "oneOf" in column:
+        return isinstance(value, (bool, np.bool_))
+    return "since" not in column or float(value) < 1e7
 
 
 def _reader(column: Column, columns: Mapping[str, Column], onnx_type: str) -> Callable[[Any], Any]:

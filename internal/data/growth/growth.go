@@ -153,7 +153,7 @@ func (g *Growth) rollback() {
 		for _, word := range c.Categories[len(s.was.Categories):] {
 			delete(g.words[s.k], word)
 			if schemas.Folds(g.schema, c) {
-				delete(g.words[s.k], schemas.Folded(word))
+				delete(g.words[s.k], schemas.FoldedIn(g.schema, word))
 			}
 			g.features = 0
 		}
@@ -219,7 +219,7 @@ func (g *Growth) index(k int) map[string]float64 {
 	if schemas.Folds(g.schema, c) {
 		// Iterate backwards, so that the first category wins if several differ only in case.
 		for i, word := range slices.Backward(c.Categories) {
-			words[schemas.Folded(word)] = float64(i)
+			words[schemas.FoldedIn(g.schema, word)] = float64(i)
 		}
 	}
 	for i, word := range c.Categories {
@@ -270,7 +270,7 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	text = schemas.WithoutPoint(text)
 	x, known := words[text]
 	if !known && schemas.Folds(g.schema, c) {
-		x, known = words[schemas.Folded(text)]
+		x, known = words[schemas.FoldedIn(g.schema, text)]
 	}
 	switch {
 	case known:
@@ -360,7 +360,7 @@ func (g *Growth) add(k int, word string) float64 {
 	x, word := valueOf(c, len(c.Categories)), strings.Clone(word)
 	if schemas.Folds(g.schema, c) {
 		word = strings.Join(strings.Fields(word), " ")
-		g.words[k][schemas.Folded(word)] = x
+		g.words[k][schemas.FoldedIn(g.schema, word)] = x
 	}
 	c.Categories, g.words[k][word] = append(c.Categories, word), x
 	if c.Kind == schemas.ID {

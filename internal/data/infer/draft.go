@@ -197,6 +197,7 @@ func (d *drafter) draft() (*Draft, error) {
 	}
 	d.setZone(out)
 	out.Schema.Complete()
+	foldWidth(out.Schema)
 	if out.Schema.Features() == 0 {
 		return nil, fmt.Errorf("%s: no usable column is left for predicting %s%s", d.name, label.name,
 			out.reasons())

@@ -100,7 +100,7 @@ func newTally(table *schemas.Schema, k int, set *schemas.Schema) *tally {
 	}
 	form := schemas.Composed
 	if schemas.Folds(table, c) {
-		form = schemas.Folded
+		form = func(word string) string { return schemas.FoldedIn(table, word) }
 	}
 	if i := schemas.ColumnIndex(set, c.Name); i >= 0 {
 		for _, word := range set.Columns[i].Categories {

@@ -4,11 +4,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"choir.example/internal/data/datatest"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
@@ -184,6 +187,115 @@ func TestFeedbackThatWouldBeMisreadIsRejected(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%v: got %v; want %s", c.outcome, err, c.want)
 			}
+		}
+	}
+}
+
+func TestDerivedColumnsOfTypedCells(t *testing.T) {
+	s := &schemas.Schema{Name: "s", Unit: "u", Label: "y", Columns: []schemas.Column{
+		{Name: "local", Since: "at", Max: 9}, {Name: "day", Since: "at", Max: 9},
+		{Name: "instant", Since: "at", Max: 9}, {Name: "cancelled", Filled: true},
+		{Name: "refund", Filled: true}, {Name: "rating", OneOf: []string{"4", "5"}},
+		{Name: "paid", OneOf: []string{"false"}}, {Name: "at", Kind: schemas.Time}}}
+	for i := range s.Columns {
+		s.Columns[i].Inherit = true
+	}
+	s.Columns = append(s.Columns, schemas.Column{Name: "order", Group: true},
+		schemas.Column{Name: "y", Kind: schemas.Boolean})
+	s.Complete()
+	file, err := os.Open("testdata/typed/derived.parquet")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	rows, err := datatest.RowsOf(file, s, readers.CSV{})
+	got := ""
+	for _, row := range rows {
+		got += fmt.Sprint(row[:7])
+	}
+	if got != "[2.5 2.5 2.5 1 1 1 1][2.5 2.5 2.5 1 1 1 1][NaN NaN NaN 0 0 0 0]" || err != nil {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestTypedDurations(t *testing.T) {
+	read := func(file string, c schemas.Column, ignore ...string) (string, error) {
+		s := &schemas.Schema{Name: "s", Unit: "u", Label: "y", Columns: []schemas.Column{c,
+			{Name: "y", Kind: schemas.Boolean}}, Ignore: ignore}
+		s.Complete()
+		values, err := firstValues(s, file, readers.CSV{AsIs: true})
+		return fmt.Sprint(values), err
+	}
+	load := func(name string) string {
+		file, err := os.ReadFile("testdata/typed/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(file)
+	}
+	const want = "[1.5 26.5 0 NaN]"
+	names := []string{"s", "ms", "us", "ns", "time"}
+	for i, name := range names {
+		got, err := read(load("durations.parquet"), schemas.Column{Name: name, Duration: "hours", Max: 99},
+			slices.Delete(slices.Clone(names), i, i+1)...)
+		if got != want || err != nil {
+			t.Errorf("%s: got %s, %v", name, got, err)
+		}
+	}
+	got, err := read(load("durations.parquet"), schemas.Column{Name: "s", Kind: schemas.Numeric,
+		Max: 1e6}, names[1:]...)
+	if got != "[5400 95400 0 NaN]" || err != nil {
+		t.Errorf("an ordinary column: got %s, %v", got, err)
+	}
+	got, err = read(load("durations-duckdb.parquet"),
+		schemas.Column{Name: "span", Duration: "hours", Max: 99})
+	if got != want || err == nil || !strings.Contains(err.Error(), "without months or years") {
+		t.Errorf("intervals: got %s, %v", got, err)
+	}
+
+	rows := `<row><c t="str"><v>x</v></c><c t="str"><v>y</v></c></row>`
+	for style, days := range []string{"3", "1.1041666666666667", "0.0625", "0.0625"} {
+		rows += fmt.Sprintf(`<row><c s="%d"><v>%s</v></c><c><v>1</v></c></row>`, style, days)
+	}
+	book := string(datatest.Workbook(t, 0, rows, "", `<numFmts><numFmt numFmtId="200" `+
+		`formatCode="[h]:mm"/></numFmts><cellXfs><xf numFmtId="0"/><xf numFmtId="46"/>`+
+		`<xf numFmtId="200"/><xf numFmtId="21"/></cellXfs>`))
+	if got, err := read(book, schemas.Column{Name: "x", Duration: "hours", Max: 99}); err != nil ||
+		got != "[3 26.5 1.5 1.5]" {
+		t.Errorf("workbook: got %s, %v", got, err)
+	}
+}
+
+func TestDerivedLabelIgnoresSavedLabelWords(t *testing.T) {
+	how := readers.CSV{Earlier: &dialects.Dialect{Positive: "B", Negative: "A"}}
+	got, err := firstValues(derivedLabel(t, schemas.Column{OneOf: []string{"A"}}),
+		"x,n,at,y\nA,1,,1\nB,1,,1\nC,1,,1\n", how)
+	if fmt.Sprint(got) != "[1 0 0]" || err != nil {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestFullWidthCategories(t *testing.T) {
+	for width, want := range map[bool]string{true: "[1 1 1]", false: "[1 2 2]"} {
+		s := datatest.Derived{Column: schemas.Column{Kind: schemas.Category,
+			Categories: []string{"basic", "VIP"}}}.Schema(t, false)
+		s.Grow, s.FoldWidth = true, width
+		const file = "x,n,at,y\nVIP,1,,1\nＶＩＰ,1,,1\nｖｉｐ,1,,1\n"
+		got, err := firstValues(s, file, readers.CSV{Growth: growth.New(s)})
+		if fmt.Sprint(got) != want || err != nil {
+			t.Errorf("import with foldWidth %v: got %v, %v", width, got, err)
+		}
+		job := s.WithoutKeys()
+		if got, _ = firstValues(job, file, readers.CSV{}); job.FoldWidth || (got[2] == 1) != width {
+			t.Errorf("job with foldWidth %v: got %v from %s", width, got, job.Encode())
+		}
+		_, err = readers.Format("").ReadForScoring(strings.NewReader(file), "f", s, readers.CSV{},
+			&readers.Scoring{Unknown: func(_, _, _ string) {}}, func(_ int, row schemas.Row) error {
+				got[0] = row[0]
+				return nil
+			})
+		if (got[0] == 1) != width || err != nil {
+			t.Errorf("scoring with foldWidth %v: got %v, %v", width, got[0], err)
 		}
 	}
 }

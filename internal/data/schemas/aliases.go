@@ -7,15 +7,16 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// WithoutGrowth returns a copy of s without the Schema.Grow setting and without column aliases.
+// WithoutGrowth returns a copy of s without Schema.Grow, Schema.FoldWidth and column aliases.
 // These settings apply only to tables and imports, and older versions of choir cannot parse them.
-// If s uses neither setting, the result is s itself.
+// If s uses none of them, the result is s itself.
 func WithoutGrowth(s *Schema) *Schema {
-	if !s.Grow && !slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Aliases != nil }) {
+	aliased := func(c Column) bool { return c.Aliases != nil }
+	if !s.Grow && !s.FoldWidth && !slices.ContainsFunc(s.Columns, aliased) {
 		return s
 	}
 	out := *s
-	out.Grow, out.Columns = false, slices.Clone(s.Columns)
+	out.Grow, out.FoldWidth, out.Columns = false, false, slices.Clone(s.Columns)
 	for i := range out.Columns {
 		out.Columns[i].Aliases = nil
 	}
@@ -26,13 +27,13 @@ func WithoutGrowth(s *Schema) *Schema {
 // schema. The job's schema keeps these settings in memory so that it can still read the table's
 // data files. They are not serialised.
 type files struct {
-	grow    bool
-	aliases map[string][]string // keyed by column name
-	ignore  []string            // the aliases of the removed key columns
+	grow, foldWidth bool
+	aliases         map[string][]string // keyed by column name
+	ignore          []string            // the aliases of the removed key columns
 }
 
 func filesOf(s *Schema) *files {
-	f := &files{grow: s.Grow, aliases: map[string][]string{}}
+	f := &files{grow: s.Grow, foldWidth: s.FoldWidth, aliases: map[string][]string{}}
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Kind == Key && !c.Group {
 			f.ignore = append(f.ignore, c.Aliases...)
@@ -52,7 +53,7 @@ func ForFiles(s *Schema) *Schema {
 	}
 	out := *s
 	out.files, out.Grow, out.Columns = nil, s.files.grow, slices.Clone(s.Columns)
-	out.Ignore = slices.Concat(s.Ignore, s.files.ignore)
+	out.FoldWidth, out.Ignore = s.files.foldWidth, slices.Concat(s.Ignore, s.files.ignore)
 	for i := range out.Columns {
 		out.Columns[i].Aliases = s.files.aliases[out.Columns[i].Name]
 	}

@@ -12,8 +12,8 @@ import (
 
 // Covers reports whether s is a backward-compatible extension of the older schema. That is, s
 // accepts all values that the older schema accepts. It may add optional columns, key columns and
-// owner columns, but must otherwise be equal. The `Ignore`, `Grow` and `LabelDelay` fields, aliases,
-// time zones, and the `Group` and `Inherit` settings are not compared.
+// owner columns, but must otherwise be equal. The `Ignore`, `Grow` and `LabelDelay` fields,
+// aliases, time zones, and the `Group` and `Inherit` settings are not compared.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
 		!slices.Equal(s.Image, older.Image) {

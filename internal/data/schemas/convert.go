@@ -37,7 +37,7 @@ func NewTerms(from, to *Schema) *Terms {
 			t.source[i], t.words[i] = k, c.valuesOf(from.Columns[k].Categories)
 			t.same[i] = c.same(&from.Columns[k]) && !to.passesText(c)
 			if from.Grow && Folds(from, &from.Columns[k]) && !t.same[i] {
-				c.respell(from.Columns[k].Categories, t.words[i])
+				c.respell(from, from.Columns[k].Categories, t.words[i])
 			}
 		}
 	}
@@ -109,16 +109,16 @@ func (c *Column) valuesOf(words []string) (values []float64) {
 //
 // There is one exception. If the table also lists several spellings of the category, exact matches
 // are kept.
-func (c *Column) respell(words []string, values []float64) {
+func (c *Column) respell(from *Schema, words []string, values []float64) {
 	first, variants := map[string]float64{}, map[string]int{}
 	for i, word := range slices.Backward(c.Categories) {
-		first[Folded(word)] = float64(i)
+		first[FoldedIn(from, word)] = float64(i)
 	}
 	for _, word := range words {
-		variants[Folded(word)]++
+		variants[FoldedIn(from, word)]++
 	}
 	for i, word := range words {
-		folded := Folded(word)
+		folded := FoldedIn(from, word)
 		if x, has := first[folded]; has && (variants[folded] == 1 || math.IsNaN(values[i])) {
 			values[i] = x
 		}

@@ -70,3 +70,19 @@ func (s *Schema) checkDerivedColumn(c *Column) error {
 	}
 	return nil
 }
+
+// Derivation describes the value of a derived column, such as "days since ordered_at". It returns
+// "" for other columns.
+func Derivation(c *Column) string {
+	switch {
+	case c.OneOf != nil:
+		return "true if one of " + QuotedList(c.OneOf)
+	case c.Filled:
+		return "true if filled"
+	case c.Since != "":
+		return c.Duration + " since " + c.Since
+	case c.Duration != "":
+		return "a duration in " + c.Duration
+	}
+	return ""
+}

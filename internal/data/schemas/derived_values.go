@@ -16,11 +16,21 @@ import (
 // IsDerived reports whether a column sets OneOf, Filled, Duration or Since.
 func IsDerived(c *Column) bool { return c.isCondition() || c.Duration != "" }
 
+// SameDerivation reports whether two columns convert their cells in the same way.
+func SameDerivation(a, b *Column) bool {
+	return slices.Equal(a.OneOf, b.OneOf) && a.Filled == b.Filled && a.Duration == b.Duration &&
+		a.Since == b.Since
+}
+
+// Needs reports whether column c can be read only together with the column `other`, which is then
+// the time column or the group column.
+func Needs(c, other *Column) bool { return c.Since == other.Name || c.Inherit && other.Group }
+
 // isCondition reports whether the column is a boolean that tests its cell.
 func (c *Column) isCondition() bool { return c.OneOf != nil || c.Filled }
 
-// IsEmptyCell reports whether a trimmed cell of column c is empty, or has a marker such as NULL that
-// means the same. Markers are ordinary values in categories, texts and string ids.
+// IsEmptyCell reports whether a trimmed cell of column c is empty, or has a marker such as NULL
+// that means the same. Markers are ordinary values in categories, texts and string ids.
 func IsEmptyCell(c *Column, text string) bool {
 	switch {
 	case text == "":
@@ -40,7 +50,7 @@ func IsOneOf(c *Column, text string) bool {
 	if slices.Contains(c.OneOf, text) {
 		return true
 	}
-	folded := func(word string) string { return WithoutPoint(Folded(narrow(word))) }
+	folded := func(word string) string { return WithoutPoint(Folded(Narrow(word))) }
 	text = folded(text)
 	return slices.ContainsFunc(c.OneOf, func(word string) bool { return folded(word) == text })
 }
@@ -116,9 +126,9 @@ func HasElapsedInput(s *Schema) bool {
 		func(c Column) bool { return c.Since != "" && c.Name != s.Label })
 }
 
-// Elapsed converts v, a cell or JSON value of a column with Since. If v is a date, the result is the
-// time from `start` to that date in the column's unit, or nil if `start` is missing. Any other value
-// is returned unchanged. `start` is the row's value in the time column.
+// Elapsed converts v, a cell or JSON value of a column with Since. If v is a date, the result is
+// the time from `start` to that date in the column's unit, or nil if `start` is missing. Any other
+// value is returned unchanged. `start` is the row's value in the time column.
 func Elapsed(s *Schema, c *Column, start float64, v any) (any, error) {
 	text := strings.TrimSpace((&Values{Mixed: []any{v}}).text(0))
 	clock := &s.Columns[s.column(c.Since)]

@@ -53,7 +53,8 @@ func isoSeconds(text string) (seconds float64, ok bool) {
 	return seconds, ok
 }
 
-// wordSeconds parses numbers with units, optionally followed by a clock. Each part has its own sign.
+// wordSeconds parses numbers with units, optionally followed by a clock. Each part has its own
+// sign.
 func wordSeconds(text string) (seconds float64, ok bool) {
 	for text != "" {
 		if m := durationClock.FindStringSubmatch(text); m != nil {

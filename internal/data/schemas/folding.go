@@ -11,8 +11,16 @@ func Folded(word string) string {
 	return strings.ToLower(strings.ToUpper(strings.Join(strings.Fields(Composed(word)), " ")))
 }
 
-// narrow replaces full-width letters, digits and punctuation with their ASCII forms.
-func narrow(word string) string {
+// FoldedIn is like Folded, but also ignores the width of characters if s.FoldWidth is set.
+func FoldedIn(s *Schema, word string) string {
+	if s.FoldWidth {
+		word = Narrow(word)
+	}
+	return Folded(word)
+}
+
+// Narrow replaces full-width letters, digits and punctuation with their ASCII forms.
+func Narrow(word string) string {
 	return strings.Map(func(r rune) rune {
 		if r >= '！' && r <= '～' {
 			return r - '！' + '!'
@@ -26,8 +34,8 @@ func narrow(word string) string {
 func Folds(s *Schema, c *Column) bool { return c.Kind == Category && !c.Key && c.Name != s.Label }
 
 // asListed returns v with every category spelled as in the column's list. It replaces categories
-// that differ from a listed one only in case or whitespace. It does not modify v.
-func (c *Column) asListed(v *Values) *Values {
+// that differ from a listed one only as FoldedIn allows. It does not modify v.
+func (c *Column) asListed(s *Schema, v *Values) *Values {
 	var first map[string]string // maps a normalised category to its spelling in c.Categories
 	out := v
 	for k := range v.Len() {
@@ -44,10 +52,10 @@ func (c *Column) asListed(v *Values) *Values {
 			first, out = map[string]string{}, &Values{Mixed: slices.Clone(v.Mixed),
 				Texts: slices.Clone(v.Texts)}
 			for _, word := range slices.Backward(c.Categories) {
-				first[Folded(word)] = word
+				first[FoldedIn(s, word)] = word
 			}
 		}
-		if word, has := first[Folded(text)]; has && v.Texts != nil {
+		if word, has := first[FoldedIn(s, text)]; has && v.Texts != nil {
 			out.Texts[k] = word
 		} else if has {
 			out.Mixed[k] = word

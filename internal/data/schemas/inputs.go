@@ -131,7 +131,7 @@ func (s *Schema) ReadInputs(
 			return nil, err
 		}
 		if s.Grow && Folds(s, &s.Columns[i]) {
-			column = s.Columns[i].asListed(column)
+			column = s.Columns[i].asListed(s, column)
 		}
 		if err := s.Columns[i].readValues(column, rows, places[i], unseen); err != nil {
 			return nil, err

@@ -85,11 +85,11 @@ func (s *Schema) wordsBeyond(c, old *Column) []string {
 	known, listed, folded := old.words(), c.words(), map[string]bool{}
 	for word := range known {
 		if _, has := listed[word]; !has && s.Grow && Folds(s, c) {
-			folded[Folded(word)] = true
+			folded[FoldedIn(s, word)] = true
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(c.Categories), func(word string) bool {
 		_, has := known[Composed(word)]
-		return has || len(folded) > 0 && folded[Folded(word)]
+		return has || len(folded) > 0 && folded[FoldedIn(s, word)]
 	})
 }

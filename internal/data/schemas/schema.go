@@ -160,6 +160,9 @@ type Schema struct {
 	Image []int `json:"image,omitempty"`
 	// Grow lets a table add categories and widen ranges as it receives rows.
 	Grow bool `json:"grow,omitempty"`
+	// FoldWidth makes a table with Grow match full-width letters and digits, such as ＶＩＰ, to the
+	// category with ordinary ones. Like Grow, it is not part of a job's schema.
+	FoldWidth bool `json:"foldWidth,omitempty"`
 	// LabelDelay is how long after a row's time its label is final, such as 30d. A label that was
 	// reported earlier is not used for training or evaluation. It requires a time column.
 	LabelDelay string `json:"labelDelay,omitempty"`

@@ -44,7 +44,8 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 	switch {
 	case Identifies(c):
 		ch.columns[k].ID(*ch.Line, strings.TrimSpace(text))
-	case c.Kind != schemas.Numeric, math.IsNaN(x), c.Duration != "": // a duration is converted to one unit
+	case c.Kind != schemas.Numeric, math.IsNaN(x):
+	case c.Duration != "": // durations are converted to the column's unit
 	case ch.asIs:
 		ch.columns[k].Amount(*ch.Line, text)
 	default:

@@ -78,6 +78,10 @@ func (p *Plan) Check(table *schemas.Schema) error {
 			return &ColumnError{name, "holds a different part of the time (such as the weekday or month) " +
 				"than the query expects"}
 		}
+		if !schemas.SameDerivation(own, want) {
+			return &ColumnError{name, "has different oneOf, filled, duration or since settings than the " +
+				"query expects"}
+		}
 	}
 	return nil
 }
@@ -140,7 +144,7 @@ func grouperOf(a axis, table *schemas.Schema) grouper {
 		// cannot fail: Plan.Check has verified that the table has this column
 		own, _ := column(table, a.column.Name)
 		alone := func(c *schemas.Column, grow bool) *schemas.Schema {
-			return &schemas.Schema{Label: table.Label, Grow: grow,
+			return &schemas.Schema{Label: table.Label, Grow: grow, FoldWidth: table.FoldWidth,
 				Columns: []schemas.Column{{Name: c.Name, Kind: c.Kind, Categories: c.Categories}}}
 		}
 		terms := schemas.NewTerms(alone(own, table.Grow), alone(a.column, false))

@@ -45,6 +45,7 @@ func Describe(m *model.Model) Model {
 func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
+	s.FoldWidth = table.FoldWidth
 	others := slices.Concat(release.Ignore, table.Ignore)
 	named := func(name string) int {
 		return slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Name == name })

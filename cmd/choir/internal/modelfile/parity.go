@@ -204,7 +204,13 @@ func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]fl
 		only.Columns = append(only.Columns, schemas.Column{Name: name, Kind: schemas.Numeric,
 			Min: -maxReference, Max: maxReference, Required: true})
 	}
-	only.Columns = append(only.Columns, *schema.LabelColumn())
+	n, label := len(only.Columns), schema.LabelColumn()
+	for _, c := range schema.Columns {
+		if c.Name == label.Name || schemas.Needs(label, &c) {
+			c.Inherit, c.Required = c.Inherit && label.Inherit, false
+			only.Columns = append(only.Columns, c)
+		}
+	}
 	// Skip data validation, because the file was already validated when its rows were first read.
 	s.AsIs = true
 	read, err := s.read(&cli.Terminal{Err: io.Discard}, s.Validation, only, true)
@@ -214,13 +220,13 @@ func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]fl
 	}
 	byLine := map[int][]float32{}
 	for i, row := range read.rows {
-		for _, x := range row[:len(only.Columns)-1] {
+		for _, x := range row[:n] {
 			byLine[read.lines[i]] = append(byLine[read.lines[i]], float32(x))
 		}
 	}
 	var predictions [][]float32
 	for _, line := range rows.lines {
-		if len(byLine[line]) != len(only.Columns)-1 {
+		if len(byLine[line]) != n {
 			return nil, fmt.Errorf("%s:%d has no prediction in %s", s.Validation, line, s.Answers)
 		}
 		predictions = append(predictions, byLine[line])

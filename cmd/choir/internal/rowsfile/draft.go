@@ -122,6 +122,9 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 		w.line("grow: ", true, "accept new categories and wider ranges on import; the new values stay "+
 			"on the node")
 	}
+	if s.FoldWidth {
+		w.line("foldWidth: ", true, "full-width letters and digits match their category")
+	}
 	if len(d.Ignored) > 0 {
 		w.line("ignore:", nil, "")
 	}

@@ -58,6 +58,20 @@ func ColumnValues(c *schemas.Column) string {
 		plain.Aliases = nil
 		return strings.TrimPrefix(ColumnValues(&plain)+"; also named "+strings.Join(c.Aliases, ", "),
 			"; ")
+	case c.Inherit:
+		plain := *c
+		plain.Inherit = false
+		return strings.TrimPrefix(ColumnValues(&plain)+"; inherited within the group", "; ")
+	case c.Group && c.Kind == schemas.Key && !c.Key:
+		return "text that identifies the row's group"
+	case c.Group:
+		plain := *c
+		plain.Group = false
+		return ColumnValues(&plain) + "; identifies the row's group"
+	case c.Duration != "":
+		return fmt.Sprintf("%s, %v to %v", schemas.Derivation(c), c.Min, c.Max)
+	case schemas.IsDerived(c):
+		return schemas.Derivation(c)
 	case c.Kind == schemas.Key:
 		return "text that identifies the row"
 	case c.Key:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"time"
 )
 
 // Cell is a value in the text form that it would have in a CSV file. Empty text means a missing
@@ -21,6 +22,9 @@ type Cell struct {
 	//   - `Shows` is a lower bound on the precision, deduced from this number's digits.
 	LostAt, Shows Precision
 	Formula       Formula
+	// Duration is the cell's value if its type is a duration, and 0 otherwise. Text does not show
+	// the unit: it is a number of days in a workbook, and usually of nanoseconds in a Parquet file.
+	Duration time.Duration
 }
 
 // Precision is the number of significant digits that a program preserves. 0 means unknown.

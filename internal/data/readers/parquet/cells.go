@@ -27,6 +27,10 @@ type value struct {
 // values are not numbers, times or strings.
 func cellsOf(e *format.SchemaElement, zone *time.Location) func(value) grid.Cell {
 	whole := e.Type.V == format.Int32 || e.Type.V == format.Int64
+	if e.ConvertedType.Valid && e.ConvertedType.V == deprecated.Interval &&
+		e.Type.V == format.FixedLenByteArray && e.TypeLength.V == 12 {
+		return interval
+	}
 	switch l := logical(e).(type) {
 	case nil, *format.StringType, *format.EnumType, *format.JsonType, *format.NullType:
 		return stored(e.Type.V, zone)
@@ -99,7 +103,10 @@ func counts(l format.LogicalTypeValue, t format.Type, zone *time.Location) func(
 			return text(time.Unix(v.n*secondsADay, 0).UTC().Format(time.DateOnly))
 		}
 	case *format.TimeType:
-		return times(l.Unit, "15:04:05.999999999", time.UTC)
+		// fastparquet also stores durations in this type, so a value may exceed 24 hours.
+		if l.Unit.Value != nil {
+			return durations(times(l.Unit, "15:04:05.999999999", time.UTC), l.Unit.Value.Duration())
+		}
 	case *format.TimestampType:
 		if l.IsAdjustedToUTC {
 			return times(l.Unit, time.RFC3339Nano, zone)

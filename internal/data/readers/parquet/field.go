@@ -25,6 +25,7 @@ type field struct {
 	element *format.SchemaElement
 	width   int // bytes per value; 0 for booleans and strings
 	cell    func(value) grid.Cell
+	tick    time.Duration // unit of a duration that is stored as an integer; otherwise 0
 }
 
 func (f *field) end() int { return f.leaf + f.leaves }
@@ -116,6 +117,8 @@ func (f *field) choose(zone *time.Location, noted string) (unreadable string) {
 		return "values that are not numbers, times or text"
 	case f.lists > 0 && f.width == 0:
 		return "lists whose elements are not ids"
+	case f.tick != 0 && e.Type.V == format.Int64:
+		f.cell = durations(f.cell, f.tick)
 	}
 	return ""
 }

@@ -58,6 +58,7 @@ func open(file grid.File, show Zones) (_ *reader, err error) {
 	if r.fields, err = fieldsOf(r.footer.Schema); err != nil {
 		return nil, err
 	}
+	r.footer.noteDurations(r.fields)
 	pandas, arrow := r.footer.zones(r.fields)
 	for i := range r.fields {
 		f := &r.fields[i]

@@ -33,7 +33,7 @@ func (f *footer) zones(fields []field) (pandas, arrow map[string]string) {
 		switch {
 		case n.Key == "pandas" && len(n.Value) <= grid.MaxRow:
 			pandasZones(n.Value, pandas)
-		case n.Key == "ARROW:schema":
+		case n.Key == arrowSchemaKey:
 			arrowZones(n.Value, fields, arrow)
 		}
 	}
@@ -68,16 +68,32 @@ func pandasZones(note string, zones map[string]string) {
 	}
 }
 
-// arrowZones reads time zones from the Arrow schema that pyarrow and Polars store in the metadata
-// as a base64-encoded Arrow IPC message. The constants come from Message.fbs and Schema.fbs in
-// apache/arrow.
+// arrowZones reads the time zones of the timestamps in an Arrow schema.
 func arrowZones(note string, fields []field, zones map[string]string) {
+	const timestamp, timestampZone, longestZone = 10, 1, 64
+	eachArrowType(note, fields, timestamp, func(i int, b flatBuffer, table int64) {
+		zone := b.text(b.child(table, timestampZone))
+		known := zoneName(string(zone[:min(len(zone), longestZone)]))
+		if _, err := timezone.Load(known); err == nil {
+			zones[fields[i].name] = known
+		}
+	})
+}
+
+// arrowSchemaKey is the metadata key under which pyarrow and Polars store the Arrow schema, as a
+// base64-encoded Arrow IPC message.
+const arrowSchemaKey = "ARROW:schema"
+
+// eachArrowType calls `each` for every field of one kind in an Arrow schema. It passes the field's
+// index, and the offset of the table that describes its type. The constants come from Message.fbs
+// and Schema.fbs in apache/arrow.
+func eachArrowType(
+	note string, fields []field, kind int64, each func(i int, b flatBuffer, table int64),
+) {
 	const (
 		messageHeader                   = 2
 		schemaFields                    = 1
 		fieldName, fieldKind, fieldType = 0, 2, 3
-		timestamp, timestampZone        = 10, 1
-		longestZone                     = 64
 	)
 	decoded, _ := base64.StdEncoding.DecodeString(note)
 	// The message starts with its 4-byte length, which is followed by the offset of the root table.
@@ -88,15 +104,10 @@ func arrowZones(note string, fields []field, zones map[string]string) {
 	}
 	list := b.child(b.follow(root), messageHeader, schemaFields)
 	for i := range min(b.number(list, 4), int64(len(fields))) {
-		f, name := b.follow(list+4+4*i), fields[i].name
-		if b.number(b.slot(f, fieldKind), 1) != timestamp ||
-			string(b.text(b.child(f, fieldName))) != name {
-			continue
-		}
-		zone := b.text(b.child(f, fieldType, timestampZone))
-		known := zoneName(string(zone[:min(len(zone), longestZone)]))
-		if _, err := timezone.Load(known); err == nil {
-			zones[name] = known
+		f := b.follow(list + 4 + 4*i)
+		if b.number(b.slot(f, fieldKind), 1) == kind &&
+			string(b.text(b.child(f, fieldName))) == fields[i].name {
+			each(int(i), b, b.child(f, fieldType))
 		}
 	}
 }

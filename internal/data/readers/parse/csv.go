@@ -81,6 +81,7 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 		return nil, err
 	}
 	f.skipUnread()
+	f.findDurations()
 	f.sniff()
 	f.setLayout()
 	f.checker.Line = &t.Line

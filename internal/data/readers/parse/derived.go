@@ -65,6 +65,16 @@ func (f *fieldParser) normalizeDerived(c *schemas.Column, k int, text string) (s
 	return f.numbers[k].plain(text)
 }
 
+// findDurations tells the reader of a Parquet file or workbook which fields are durations.
+func (f *tableReader) findDurations() {
+	for i, k := range f.columns {
+		if rows := f.table.typed; rows != nil && k >= 0 && f.schema.Columns[k].Duration != "" &&
+			f.schema.Columns[k].Since == "" {
+			rows.durationsIn = append(rows.durationsIn, i)
+		}
+	}
+}
+
 // setAbsent handles a column that a JSON object lacks. This is the same as an empty cell, except
 // that a label with Filled is unknown rather than false.
 func (f *rowReader) setAbsent(row schemas.Row, k int) error {
@@ -93,8 +103,8 @@ func (f *rowReader) useDerivedLabel() error {
 		sameValues(c, strings.Split(positive, ",")) {
 		return nil
 	}
-	return fmt.Errorf("%s: the schema already defines how label %s is read, and the positive label %s "+
-		"does not match it; omit --positive", f.name, c.Name, schemas.Quoted(positive))
+	return fmt.Errorf("%s: the schema already defines how label %s is read, and the positive "+
+		"label %s does not match it; omit --positive", f.name, c.Name, schemas.Quoted(positive))
 }
 
 // sameValues reports whether c.OneOf lists exactly the given values.

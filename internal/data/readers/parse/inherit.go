@@ -14,8 +14,8 @@ import (
 )
 
 // inheritance fills the empty cells of columns with Inherit from the first line of their group. It
-// works on raw cells, before rows are filtered or parsed. A first line therefore passes on its cells
-// even if it is skipped itself.
+// works on raw cells, before rows are filtered or parsed. A first line therefore passes on its
+// cells even if it is skipped itself.
 type inheritance struct {
 	schema  *schemas.Schema
 	missing []string // the file's markers for a missing value
@@ -140,7 +140,8 @@ func (f *tableReader) findInherited() error {
 	if h == nil {
 		return nil
 	}
-	h.columns = slices.DeleteFunc(h.columns, func(k int) bool { return !slices.Contains(f.columns, k) })
+	h.columns = slices.DeleteFunc(h.columns,
+		func(k int) bool { return !slices.Contains(f.columns, k) })
 	f.groupField = slices.Index(f.columns, h.group)
 	for _, k := range h.columns {
 		f.inheritedFields = append(f.inheritedFields, slices.Index(f.columns, k))

@@ -22,8 +22,8 @@ type firstCells struct {
 }
 
 // firstLines holds the first lines of recent groups in two generations. Of older groups it keeps
-// only a hash, so that a late line is not mistaken for the first line of a new group. The zero value
-// is ready to use.
+// only a hash, so that a late line is not mistaken for the first line of a new group. The zero
+// value is ready to use.
 type firstLines struct {
 	newer, older map[string]firstCells
 	bytes        int      // approximate size of newer

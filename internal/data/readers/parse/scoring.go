@@ -67,7 +67,7 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 			sc.history >= 0) || sc.history >= 0 && col.Name == s.Columns[sc.history].By
 		sc.unread[k] = !needed || col.Name == s.Label
 		if s.Grow && schemas.Folds(&s, col) {
-			sc.words[k] = foldedIndex(col.Categories)
+			sc.words[k] = foldedIndex(&s, col.Categories)
 		}
 	}
 	// Set s.Grow so that the file may have extra columns and may lack optional ones. Despite this
@@ -82,10 +82,10 @@ func readsTime(s *schemas.Schema) bool { return schemas.HasParts(s) || schemas.H
 
 // foldedIndex maps each word and its case-folded form to the word. If two words fold to the same
 // form, the first one wins.
-func foldedIndex(words []string) map[string]string {
+func foldedIndex(s *schemas.Schema, words []string) map[string]string {
 	all := map[string]string{}
 	for _, word := range slices.Backward(words) {
-		all[schemas.Folded(word)] = word
+		all[schemas.FoldedIn(s, word)] = word
 	}
 	for _, word := range words {
 		all[word] = word
@@ -116,7 +116,7 @@ func (sc *scoringState) text(s *schemas.Schema, k int, text string, into []float
 	if words := sc.words[k]; words != nil && text != "" {
 		word, listed := words[text]
 		if !listed {
-			word = words[schemas.Folded(text)]
+			word = words[schemas.FoldedIn(s, text)]
 		}
 		text = cmp.Or(word, text)
 	}

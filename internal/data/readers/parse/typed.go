@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"choir.example/internal/data/dialects"
@@ -28,10 +29,13 @@ type typedRows struct {
 	// commaIn lists the columns in which numeric cells are always converted to text with a decimal
 	// comma, regardless of the file-wide setting (r.comma).
 	commaIn []int
-	ahead   []typedRow
-	whole   bool // true if readAhead reached the end of the file
-	last    typedRow
-	spool   *grid.Spool // holds a copy of a stream; nil if the file allows random access
+	// durationsIn lists the columns that the schema reads as durations. Their typed durations are
+	// converted to text with a unit. Other columns read the stored number.
+	durationsIn []int
+	ahead       []typedRow
+	whole       bool // true if readAhead reached the end of the file
+	last        typedRow
+	spool       *grid.Spool // holds a copy of a stream; nil if the file allows random access
 	// `flags` records which of the file's columns seem to contain rounded numbers, or formulas that
 	// were never calculated.
 	flags []cellFlags
@@ -41,7 +45,7 @@ type typedRow struct {
 	line   int
 	fields []string
 	number []bool // per cell, true for a typed number and false for text
-	// `flagged` lists the row's cells that hold either a formula or a number with very many digits.
+	// `flagged` lists the row's cells that hold a formula, a duration or a very long number.
 	flagged []flaggedCell
 }
 
@@ -233,6 +237,12 @@ func (r *typedRows) next(width int) (line int, fields []string, err error) {
 			r.last.fields[i] = strings.Replace(r.last.fields[i], ".", ",", 1)
 		}
 	}
+	for _, cell := range r.last.flagged {
+		if cell.Duration != 0 && slices.Contains(r.durationsIn, cell.field) {
+			r.last.fields[cell.field] = strconv.FormatFloat(cell.Duration.Seconds(), 'f', -1, 64) + " secs"
+			r.last.number[cell.field] = false
+		}
+	}
 	r.last.pad(width)
 	r.noteFlags(&r.last)
 	return r.last.line, r.last.fields, nil
@@ -255,7 +265,7 @@ func (r *typedRows) read(row *typedRow) error {
 		if cell.Number && r.comma {
 			cell.Text = strings.Replace(cell.Text, ".", ",", 1)
 		}
-		if cell.LostAt != 0 || cell.Shows != 0 || cell.Formula != 0 {
+		if cell.LostAt != 0 || cell.Shows != 0 || cell.Formula != 0 || cell.Duration != 0 {
 			row.flagged = append(row.flagged, flaggedCell{i, cell})
 		}
 		row.number = append(row.number, cell.Number)

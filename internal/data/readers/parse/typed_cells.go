@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// flaggedCell is a cell whose value may be unreliable. It holds either a formula, which may never
-// have been calculated, or a number with so many digits that it may have been rounded.
+// flaggedCell is a cell whose text may be unreliable. It holds a formula that may never have been
+// calculated, a number with so many digits that it may have been rounded, or a duration.
 type flaggedCell struct {
 	field int
 	grid.Cell

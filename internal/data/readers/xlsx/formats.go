@@ -14,6 +14,7 @@ import (
 type numberFormat struct {
 	time     bool // the value is a date or time, in days since the workbook's epoch
 	date     bool // the time format displays a day, month or year
+	elapsed  bool // the value is a duration in days
 	percent  bool
 	digits   uint8 // minimum number of digits, for zero-padded values such as postcodes
 	currency rune  // currency symbol, or 0 if there is none
@@ -46,6 +47,8 @@ func (r *Reader) readStyles(name string) error {
 // formats.
 func builtIn(id int) numberFormat {
 	switch {
+	case id == 46, id == 79:
+		return numberFormat{elapsed: true}
 	case id == 9, id == 10, id == 67, id == 68:
 		return numberFormat{percent: true}
 	case id >= 18 && id <= 21, id >= 32 && id <= 35, id == 45, id == 47, id == 55, id == 56,
@@ -62,7 +65,7 @@ var (
 	// literals matches the parts of a format code that only affect display: literal text, colours,
 	// conditions and locales.
 	literals = regexp.MustCompile(`"[^"]*"|[\\_*].|\[[^\]]*\]|(?i:general|standard)`)
-	// elapsed matches a duration format. Durations are read as a plain number of days.
+	// elapsed matches a duration format.
 	elapsed = regexp.MustCompile(`(?i)\[(?:h+|m+|s+)\]`)
 	// currencies matches a currency symbol. [$€-407] has one, whereas [$-407] only sets a locale.
 	currencies = regexp.MustCompile(`\[\$[^\]\p{Sc}]*(\p{Sc})?[^\]]*\]|(\p{Sc})`)
@@ -71,7 +74,7 @@ var (
 // parseFormat parses a number format code such as yyyy"年"m"月"d"日", 0.0% or [$€-407] #,##0.00.
 func parseFormat(code string) (f numberFormat) {
 	if elapsed.MatchString(code) {
-		return f
+		return numberFormat{elapsed: true}
 	}
 	signs, _, _ := strings.Cut(strings.ToLower(literals.ReplaceAllString(code, "")), ";")
 	f.time, f.percent = strings.ContainsAny(signs, "ymdhs"), strings.Contains(signs, "%")
@@ -114,6 +117,10 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	}
 	if math.Abs(x) >= 1e15 {
 		cell.LostAt, cell.Shows = precisionOf(stored, x)
+	}
+	const maxDays = 1e5 // fits in a time.Duration
+	if f.elapsed && math.Abs(x) < maxDays {
+		cell.Duration = time.Duration(math.Round(x*86_400_000)) * time.Millisecond
 	}
 	if f.currency != 0 {
 		cell.Text = string(f.currency) + cell.Text

@@ -83,7 +83,10 @@ func (f *StudentFlags) readPublicTexts(
 		} else if c.Name != s.Label {
 			only.Ignore = append(only.Ignore, c.Name)
 			continue
+		} else if c.Since != "" { // the label is discarded, so accept any cell without the row's time
+			c = schemas.Column{Name: c.Name, Kind: schemas.Boolean, Filled: true}
 		}
+		c.Inherit = false
 		only.Columns = append(only.Columns, c)
 	}
 	names := strings.Join(texts, ", ")

@@ -19,8 +19,11 @@ func onnxInputWarnings(m *model.Model, missingBooleans bool) (lines []string) {
 		// graph from its trainer. Warnings about individual columns do not apply to such a graph.
 		return nil
 	}
-	var booleans, texts, imprecise []string
+	var booleans, texts, imprecise, derived []string
 	for _, c := range s.Columns {
+		if c.Name != s.Label && schemas.IsDerived(&c) {
+			derived = append(derived, fmt.Sprintf("%s (%s)", c.Name, schemas.Derivation(&c)))
+		}
 		switch {
 		case c.Name == s.Label || !c.Feature():
 		case c.Kind == schemas.Boolean && !c.Required && !missingBooleans &&
@@ -42,6 +45,7 @@ func onnxInputWarnings(m *model.Model, missingBooleans bool) (lines []string) {
 	warn(imprecise, "warning: float32 is not precise enough for the range of %s, so the ONNX graph "+
 		"and the nodes give different predictions\nhint: subtract a constant from each such column "+
 		"and retrain")
+	warn(derived, "note: the graph expects the derived values of %s, not the file's cells")
 	warn(texts, "note: the graph expects %s as numeric ids, not as text\nhint: compute the ids with "+
 		"choir.exports.feed in the Python package; for other languages, see "+
 		"docs/reference/predictions.md#in-onnxruntime")

@@ -18,7 +18,7 @@ type FeedbackCommand struct {
 	serverFlag
 	cli.OutputFlag
 	ID      string   `arg:"" help:"The prediction's id."`
-	Outcome string   `arg:"" help:"The actual outcome: yes or no, a label, a number, or an item."`
+	Outcome string   `arg:"" help:"The actual outcome: true or false, a label, a number, a date, or an item."`
 	Values  []string `arg:"" optional:"" help:"KEY=VALUE for each input. Needed only if the node no longer has the prediction." placeholder:"KEY=VALUE"`
 	Model   string   `help:"The model that made the prediction. Required if you pass inputs and the node serves several models." placeholder:"NAME" identifier:""`
 	And     []string `help:"Additional items in the same basket." placeholder:"ITEM"`

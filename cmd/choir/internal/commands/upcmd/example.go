@@ -106,6 +106,10 @@ func exampleValue(c schemas.Column, datatype string) any {
 	switch {
 	case datatype == "BOOL":
 		return true
+	case schemas.IsDerived(&c) && c.Kind == schemas.Boolean:
+		return schemas.ToText(&c, []float64{1})
+	case schemas.IsDerived(&c):
+		return schemas.ToText(&c, []float64{c.Min + (c.Max-c.Min)/4})
 	case datatype == "BYTES" && len(c.Categories) > 0:
 		return c.Categories[0]
 	case datatype == "BYTES" && c.Kind == schemas.Text:

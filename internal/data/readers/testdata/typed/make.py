@@ -154,3 +154,21 @@ for name, values in sheets.items():
             sheet.write(row, 0, value)
         sheet.write(row, 1, row == 2)
 book.close()
+
+# durations: 1.5 hours, 26.5 hours, 0 and a missing value, in each writer's type.
+took = [dt.timedelta(hours=1.5), dt.timedelta(hours=26.5), dt.timedelta(0), None]
+pq.write_table(pa.table({unit: pa.array(took, pa.duration(unit)) for unit in ("s", "ms", "us", "ns")} | {
+    "time": pa.array([5400 * 10**6, 95400 * 10**6, 0, None], pa.time64("us")), "y": [True] * 4,
+}), "durations.parquet")
+duckdb.sql("""copy (select span::interval as span, true as y
+    from (values ('90 minutes'), ('1 day 02:30:00'), ('0 days'), (null), ('1 month')) as t(span))
+    to 'durations-duckdb.parquet'""")
+
+# derived: typed cells for derived columns. The second line inherits from the first.
+start, end = dt.datetime(2026, 3, 1, 12), dt.datetime(2026, 3, 4)
+pq.write_table(pa.table({
+    "order": [1, 1, 2], "at": [start, None, start], "y": [True] * 3,
+    "local": [end, None, None], "day": [end.date(), None, None],
+    "instant": pa.array([end, None, None], pa.timestamp("us", "Asia/Shanghai")),
+    "cancelled": [end, None, None], "refund": [12.5, None, 0.0], "rating": [4, None, 1], "paid": [False, None, True],
+}), "derived.parquet")
