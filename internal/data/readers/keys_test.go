@@ -104,6 +104,20 @@ func TestRowWithoutKeyIsBad(t *testing.T) {
 	}
 }
 
+func TestSkippedRowNeedsNoKey(t *testing.T) {
+	s := ordersWith(schemas.Column{Name: "id", Key: true})
+	s.Grow = true
+	const file = "id,total,paid\n7,1,1\n,2,\n8,1,0\n"
+	skipped, err := readers.Format("").Check(strings.NewReader(file), "f", s, readers.CSV{})
+	if err != nil || skipped.NoOutcome != 1 {
+		t.Errorf("%+v, %v", skipped, err)
+	}
+	_, err = readers.Format("").Check(strings.NewReader(file+",2,1\n"), "f", s, readers.CSV{})
+	if err == nil || !strings.Contains(err.Error(), "f:5: column id: the key is missing") {
+		t.Errorf("a labelled row without a key: %v", err)
+	}
+}
+
 func TestLossyKeysAreRefused(t *testing.T) {
 	for want, c := range map[string]schemas.Column{
 		"list them in categories": {Kind: schemas.ID, Hashed: true, Max: 5000},

@@ -118,7 +118,7 @@ func (f *tableReader) readRow() (line int, row schemas.Row, err error) {
 		}
 	}
 	if err == nil {
-		err = f.setEnds(row)
+		err = f.finishRow(row)
 	}
 	if err = f.badRow(line, err); err != nil {
 		f.table.discardRow()

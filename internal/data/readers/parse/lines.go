@@ -62,7 +62,7 @@ func (f *LineReader) readRow(
 		err = parse(text, row)
 	}
 	if err == nil {
-		err = f.setEnds(row)
+		err = f.finishRow(row)
 	}
 	return f.Line, row, f.badRow(f.Line, err)
 }

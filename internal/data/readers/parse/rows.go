@@ -40,6 +40,7 @@ type rowReader struct {
 	// lacksOwner is true if the current row must be skipped because its required owner column is
 	// empty. It is used only if the schema sets Grow.
 	lacksOwner bool
+	lacksKey   string // the first key column that is empty in the current row; see finishRow
 
 	ends     []endCell    // cells of the current row that are parsed last
 	inherits *inheritance // nil if no column inherits
@@ -174,7 +175,7 @@ func (f *rowReader) newRow() schemas.Row {
 		clear(*texts)
 	}
 	f.checker.NextRow()
-	f.ends = f.ends[:0]
+	f.ends, f.lacksKey = f.ends[:0], ""
 	row := make(schemas.Row, f.places[len(f.schema.Columns)])
 	if f.fields.config.Unlabelled {
 		row[f.places[f.label]] = math.NaN()
@@ -211,7 +212,11 @@ func (f *rowReader) set(
 		return nil
 	}
 	if err == nil && c.Key && math.IsNaN(into[0]) {
-		err = errors.New("the key is missing")
+		if f.skipsOpenRows() {
+			f.lacksKey = cmp.Or(f.lacksKey, c.Name)
+			return nil
+		}
+		err = errNoKey
 	}
 	if k == f.label && c.Kind == schemas.Boolean {
 		err = f.countLabel(into[0], err)
@@ -219,7 +224,26 @@ func (f *rowReader) set(
 	return f.columnError(c.Name, err)
 }
 
-var errNoLabel = errors.New("the label is missing")
+var (
+	errNoLabel = errors.New("the label is missing")
+	errNoKey   = errors.New("the key is missing")
+)
+
+// finishRow does the work that needs all cells of a row.
+func (f *rowReader) finishRow(row schemas.Row) error {
+	err := f.setEnds(row)
+	// A row that is skipped for lack of a label needs no key.
+	if err == nil && f.lacksKey != "" && !math.IsNaN(row[f.places[f.label]]) {
+		return f.columnError(f.lacksKey, errNoKey)
+	}
+	return err
+}
+
+// skipsOpenRows reports whether rows without a label are left out.
+func (f *rowReader) skipsOpenRows() bool {
+	return f.schema.Grow && f.schema.LabelDelay == "" && !f.fields.config.Unlabelled &&
+		!f.fields.config.KeepOpen
+}
 
 // columnError prefixes an error with the column's name. If Config.Bad is set, it records the error
 // and returns nil instead, so that the rest of the row is checked too.
