@@ -25,7 +25,7 @@ type target struct {
 // newTarget builds the target from the label column, whose kind must already be inferred.
 func newTarget(label *profile) *target {
 	t := &target{class: make([]int, len(label.sample)), value: make([]float64, len(label.sample))}
-	if label.column.Kind == schemas.Numeric {
+	if label.column.Kind == schemas.Numeric || label.measured != nil {
 		numbers := label.sampled(schemas.Numeric)
 		sorted := sortedNumbers(numbers)
 		for i, x := range numbers {

@@ -1,10 +1,20 @@
 package infer
 
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
+)
+
 // None is the name that turns off a choice, such as the group column.
 const None = "none"
 
 // Choices overrides the decisions of a draft. A zero field leaves its decision to the draft. Errors
-// and notes refer to each field by its command-line flag.
+// refer to each field by its command-line flag.
 type Choices struct {
 	Filled     bool     // the label is true if its cell has a value
 	Since      string   // the label is the time from this column's date to its own
@@ -16,4 +26,142 @@ type Choices struct {
 	Group      string   // the group column, or None
 	Inherit    []string // the columns that inherit from their group's first row, or None
 	Owner      string   // the owner column, or None
+}
+
+// role records what the caller or an earlier step has decided about a column.
+type role struct {
+	owner    bool // the caller named the column as the owner column
+	group    bool
+	inherits bool
+	isTime   bool // the caller named the column as the time column
+	excluded bool // the caller ruled out the column as an input
+	kept     bool // the caller wants the column as an input
+}
+
+// check returns an error if the choices are invalid, regardless of any file.
+func (ch *Choices) check(label, positive string) error {
+	delay, _ := setting.ParseDuration(ch.LabelDelay)
+	mixed := func(names []string) bool { return len(names) > 1 && slices.Contains(names, None) }
+	switch derived := ch.Filled || ch.Since != ""; {
+	case ch.Filled && ch.Since != "", derived && positive != "":
+		return usererr.Usage("--positive, --filled and --since each define the label",
+			"use only one of them")
+	case derived && label == "":
+		return usererr.Usage("--filled and --since require --label",
+			"name the column that holds the outcome with --label COLUMN")
+	case ch.Since != "" && ch.Time != "" && !sameName(ch.Since, ch.Time):
+		return usererr.Usage("--since makes its column the time column, but --time names another",
+			"omit --time")
+	case ch.LabelDelay != "" && delay <= 0:
+		return usererr.Usage(fmt.Sprintf("--label-delay is %q; expected a positive duration such as "+
+			"30d or 12h", ch.LabelDelay), "")
+	case mixed(ch.Key), mixed(ch.Inherit):
+		return usererr.Usage("--key and --inherit take either columns or none", "")
+	}
+	return nil
+}
+
+// columnChoice is a flag together with the columns that it names.
+type columnChoice struct {
+	flag  string
+	names []string
+	// conflicts lists the flags that must not name the same column.
+	conflicts []string
+}
+
+// named returns the column names among a flag's values.
+func named(values ...string) []string {
+	return slices.DeleteFunc(slices.Clone(values),
+		func(name string) bool { return name == "" || name == None })
+}
+
+// checkNames returns an error if a choice names no column, or if two choices give a column roles
+// that exclude each other.
+func (c *collection) checkNames() error {
+	ch, flags := &c.choices, map[*sharedColumn][]string{}
+	flags[c.column(c.options.Label)] = []string{"--label"}
+	for _, one := range []columnChoice{
+		{"--since", named(ch.Since), []string{"--label"}},
+		{"--time", named(ch.Time), []string{"--label"}},
+		{"--group", named(ch.Group), []string{"--label", "--since", "--time"}},
+		{"--owner", named(ch.Owner), []string{"--since", "--time"}},
+		{"--key", named(ch.Key...), []string{"--key"}},
+		{"--inherit", named(ch.Inherit...), []string{"--group"}},
+		{"--ignore", ch.Ignore, []string{"--label", "--since", "--time"}},
+		{"--keep", ch.Keep, []string{"--label", "--group", "--owner", "--ignore"}},
+	} {
+		for _, name := range one.names {
+			column := c.column(name)
+			if column == nil {
+				return fmt.Errorf("%s: %w", one.flag, c.files[0].noColumn(name))
+			}
+			for _, other := range flags[column] {
+				if slices.Contains(one.conflicts, other) {
+					return usererr.Usage(fmt.Sprintf("%s and %s both name column %s", other, one.flag,
+						column.name), "omit one of them")
+				}
+			}
+			flags[column] = append(flags[column], one.flag)
+		}
+	}
+	return nil
+}
+
+// markRoles records the role of each column in its profiles. The files must not be profiled again
+// afterwards.
+func (c *collection) markRoles() error {
+	mark := func(names []string, set func(*role)) {
+		for _, name := range names {
+			for _, p := range c.column(name).in {
+				if p != nil {
+					set(&p.role)
+				}
+			}
+		}
+	}
+	mark(named(c.group), func(r *role) { r.group = true })
+	mark(c.inherited, func(r *role) { r.inherits = true })
+	mark(named(c.choices.Since, c.choices.Time), func(r *role) { r.isTime = true })
+	mark(c.choices.Ignore, func(r *role) { r.excluded = true })
+	mark(c.choices.Keep, func(r *role) { r.kept = true })
+	return c.markOwner()
+}
+
+// applyRole overrides the inferred kind of a column whose role rules it out as an input.
+func (p *profile) applyRole() {
+	switch {
+	case p.group:
+		p.column = schemas.Column{Name: p.name, Group: true}
+		p.ignored, p.optional, p.note = identifiesEvents, false, ""
+		// A column called "Name" may hold the names of orders.
+		if p.header.Name {
+			p.personal = ""
+		}
+	case p.excluded:
+		p.ignored, p.optional, p.suggested = "excluded with --ignore", false, false
+	}
+}
+
+// keep makes an ignored column an input, if it has a definition that reveals no personal values.
+func (p *profile) keep() error {
+	switch {
+	case p.ignored == "":
+		return nil
+	case p.hasPhrases():
+		p.asText()
+	case p.column.Kind == "", p.column.Kind == schemas.Time, p.rounded && !p.optional:
+		return fmt.Errorf("--keep: column %s cannot be an input: %s", p.name, p.ignored)
+	}
+	p.ignored = ""
+	return nil
+}
+
+// setLabelDelay copies the caller's label delay to the schema.
+func (d *drafter) setLabelDelay(s *schemas.Schema) error {
+	s.LabelDelay = d.choices.LabelDelay
+	if when := d.timeColumn(); s.LabelDelay != "" && (when == nil || when.clock) {
+		return usererr.WithHint(errors.New("--label-delay requires a date column, but "+d.name+
+			" has none"), "export the date of each row, or omit --label-delay")
+	}
+	return nil
 }

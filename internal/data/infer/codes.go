@@ -3,6 +3,7 @@ package infer
 import (
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -26,12 +27,28 @@ const (
 	longestCycle = 24
 )
 
+var (
+	postcodeNames = regexp.MustCompile(`(?i)(zip|post(al)?).?code|(^|[ _])(zip|plz|cep)$|邮编`)
+	flagNames     = regexp.MustCompile(`^((?i:is|has|was)[ _A-Z]|是否)|(?i:flag)`)
+)
+
 // detectCodes turns a numeric column into a category or a hashed id if its name or values suggest
 // that the numbers are codes.
 func (p *profile) detectCodes(rows int, label *target) {
 	h := p.header
-	if p.column.Kind != schemas.Numeric || !p.whole || p.hasUnits() || p.rounded || h.Measure ||
-		len(p.words) < 3 {
+	if p.column.Kind == schemas.Boolean && p.fits(schemas.Numeric) && h.Measure &&
+		!flagNames.MatchString(p.name) {
+		// A count that has been only 0 or 1 so far may be 2 later.
+		p.column.Kind, p.column.Max = schemas.Numeric, 1
+	}
+	if p.column.Kind != schemas.Numeric || p.measured != nil || !p.whole || p.hasUnits() ||
+		p.rounded || h.Measure || len(p.words) < 3 {
+		return
+	}
+	if postcodeNames.MatchString(p.name) {
+		if len(p.words) > min(manyCodes, p.values/rowsPerCode) || !p.asCategory(rows) {
+			p.asHashedID(rows)
+		}
 		return
 	}
 	if len(p.words)*rowsPerCode > p.values {

@@ -3,8 +3,9 @@
 //
 // [FromReader] and [FromFile] read one file as an import would, and build a profile of each column
 // (profile.go). The profiles determine the column kinds (kind.go), the label (label.go) and the
-// features (features.go). [FromFiles] infers one schema, called a joint draft, for the files of
-// several nodes (joint*.go).
+// features (features.go). group.go and inherit.go find the rows that belong together, dates.go
+// chooses the time column, and choices.go lets the caller override these decisions. [FromFiles]
+// infers one schema, called a joint draft, for the files of several nodes (joint*.go).
 //
 // A schema is sent to every node, so a draft omits values that may be personal data (personal.go).
 package infer
@@ -17,10 +18,12 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/config/nearest"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
 )
 
 // Draft is a schema inferred from a file, with notes on the decisions that the user should review.
@@ -43,6 +46,8 @@ type Draft struct {
 	// ignored column that seems to identify the row's customer.
 	Key   []string
 	Owner string
+
+	inherited []string // see Inherits
 }
 
 // DraftOptions holds the caller's options for inferring a schema.
@@ -77,16 +82,12 @@ func FromReader(f readers.Format, r io.Reader, name string, how readers.CSV) (*D
 }
 
 // FromFile is like [FromReader] but accepts options. It also tries to detect the file's encoding,
-// number format and date format. After a detection it rereads the file, provided that r can seek.
-// Later reads of the file must use the returned options (Draft.How).
+// number format, date format, invalid cells and groups of rows. After a detection it rereads the
+// file, provided that r can seek. Later reads of the file must use the returned options (Draft.How).
 func FromFile(
 	f readers.Format, r io.ReadSeeker, name string, how readers.CSV, want DraftOptions,
 ) (*Draft, error) {
-	d, err := profileFile(f, r, drafter{name: name, how: how, options: want})
-	if err != nil {
-		return nil, err
-	}
-	return d.draft()
+	return FromOneFile(f, File{name, r, how}, JointOptions{DraftOptions: want})
 }
 
 // profileFile builds the column profiles of a file. Whenever it detects a format option, such as
@@ -107,6 +108,7 @@ func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, er
 		d := blank
 		d.how, d.byName = how, map[string]int{}
 		err := d.read(f, r)
+		d.inherits.firsts = nil
 		if errors.Is(err, validate.ErrEncoding) && how.Encoding == "" && rewind() {
 			if how.Encoding = parse.DetectEncoding(r); how.Encoding != "" && rewind() {
 				continue
@@ -127,18 +129,25 @@ type drafter struct {
 	name        string
 	how         readers.CSV
 	options     DraftOptions
-	separator   rune // 0 for JSON
+	choices     Choices
+	anyTime     bool  // see JointOptions.AnyTime
+	joint       bool  // whether the schema is for several nodes
+	fileEnds    []int // for pooled rows, the number of rows up to the end of each file
+	inherits    inheritance
+	warnings    []string // warnings about the label
+	separator   rune     // 0 for JSON
 	columns     []*profile
 	byName      map[string]int
 	rows        int
 	line        int // line number of the current row
 	sampler     sampler
 	skipped     validate.Skipped
-	keepsValues bool // whether the profiles record every value
+	keepsValues bool // whether the profiles record their values
+	logged      int  // number of rows whose values are recorded
 	isJSON      bool // whether the file is in JSON Lines format
 
 	// These fields record each row's position in the file, and the invalid cells that were skipped.
-	// They are used only when one schema is inferred from the files of several nodes.
+	// They are used only if keepsValues is true.
 	lines       []int
 	locator     parse.Locator
 	outliers    []*outliers
@@ -174,12 +183,16 @@ func (d *drafter) draft() (*Draft, error) {
 	if err := d.inferKinds(); err != nil {
 		return nil, err
 	}
+	if err := d.checkTimeChoice(); err != nil {
+		return nil, err
+	}
 	label, err := d.chooseLabel()
 	if err != nil {
 		return nil, err
 	}
 	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
-		Grow: true}, Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{}}
+		Grow: true}, Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{},
+		Warnings: d.warnings}
 	for _, p := range d.columns {
 		if p != label && d.options.Label == "" && p.canBeLabel(d.rows) {
 			out.Labels = append(out.Labels, p.name)
@@ -192,9 +205,18 @@ func (d *drafter) draft() (*Draft, error) {
 		label.note = joinNotes("warning: "+warning, label.note)
 		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", label.name, warning))
 	}
-	if !d.draftRecommender(label, out) {
-		d.chooseFeatures(label, out)
+	if err := d.setLabelDelay(out.Schema); err != nil {
+		return nil, err
 	}
+	if !d.draftRecommender(label, out) {
+		err = d.chooseFeatures(label, out)
+	} else if d.choices.Keep != nil {
+		err = errors.New("--keep: a recommender has no input other than the customer's history")
+	}
+	if err != nil {
+		return nil, err
+	}
+	d.markInherited(out)
 	d.setZone(out)
 	out.Schema.Complete()
 	foldWidth(out.Schema)
@@ -229,7 +251,7 @@ func (d *drafter) inferEachKind() error {
 	}
 	var ambiguities []error
 	for _, p := range d.columns {
-		if p.owner || p == nodes && d.keepsValues && p.aboutPeople() {
+		if p.owner || p == nodes && d.joint && p.aboutPeople() {
 			p.namesNodes, p.column = p == nodes, schemas.Column{Name: p.name}
 			p.ignorePersonal(cmp.Or(p.personalValues(), "ids of people"))
 			continue
@@ -238,7 +260,7 @@ func (d *drafter) inferEachKind() error {
 			p.namesNodes, p.ignored = true, "the column only assigns rows to nodes"
 			continue
 		}
-		if err := p.checkAmbiguous(); err != nil {
+		if err := p.checkAmbiguous(); err != nil && !p.excluded && !p.group {
 			ambiguities = append(ambiguities, fmt.Errorf("%s: column %s: %w", d.name, p.name, err))
 		}
 		p.inferKind(d.rows)
@@ -247,6 +269,7 @@ func (d *drafter) inferEachKind() error {
 			return fmt.Errorf("%s starts with a data row (containing %s) instead of a header; add a first "+
 				"line with the column names", d.name, p.personal)
 		}
+		p.applyRole()
 	}
 	return errors.Join(ambiguities...)
 }
@@ -267,20 +290,32 @@ func (d *drafter) findColumn(name string) (*profile, error) {
 	if name == "" {
 		return nil, nil
 	}
-	var names []string
-	for _, p := range d.columns {
-		names = append(names, p.name)
-	}
+	names := d.columnNames()
 	at := slices.Index(names, schemas.Composed(name))
 	if at < 0 {
 		at = slices.IndexFunc(names, func(own string) bool { return strings.EqualFold(own, name) })
 	}
 	if at < 0 {
-		return nil, fmt.Errorf("%s has no column %s; its columns are %.500s",
-			d.name, schemas.Quoted(name),
-			strings.Join(names, ", "))
+		return nil, d.noColumn(name)
 	}
 	return d.columns[at], nil
+}
+
+func (d *drafter) columnNames() (names []string) {
+	for _, p := range d.columns {
+		names = append(names, p.name)
+	}
+	return names
+}
+
+// noColumn returns the error for a name that no column has.
+func (d *drafter) noColumn(name string) error {
+	err := fmt.Errorf("%s has no column %s; its columns are %.500s", d.name, schemas.Quoted(name),
+		strings.Join(d.columnNames(), ", "))
+	if near := nearest.Word(name, d.columnNames()); near != "" {
+		return usererr.WithHint(err, usererr.DidYouMean(near))
+	}
+	return err
 }
 
 // unusedName appends underscores to name until it differs from every column name in the file.
@@ -319,7 +354,7 @@ func (d *drafter) add(name string, among int) *profile {
 	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)
 	d.columns, p.line = append(d.columns, p), &d.line
 	if d.keepsValues {
-		p.recorded, p.row = &valueLog{}, &d.rows
+		p.recorded, p.row = &valueLog{full: d.logged < d.rows}, &d.rows
 		p.probe.AddMissing(d.outlierWords(name))
 	}
 	return p
@@ -376,6 +411,9 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 			return line, nil, err
 		}
 		d.line = line
+		d.inherits.fill(
+			func(name string) string { return columns[d.byName[name]].filledText(fields[d.byName[name]]) },
+			func(name, text string) { fields[d.byName[name]] = text })
 		for i, text := range fields {
 			if columns[i].name == "" {
 				continue
@@ -408,9 +446,6 @@ func (d *drafter) readRows(next func() (int, schemas.Row, error)) error {
 		if err != nil {
 			return err
 		}
-		if d.keepsValues {
-			d.lines = append(d.lines, d.line)
-		}
-		d.rows++
+		d.finishRow()
 	}
 }

@@ -18,7 +18,7 @@ func (d *Draft) Exclude(name, why string) {
 		d.Ignored[d.ignoredIndex(name)] = Ignored{Name: name, Why: why}
 	case s.Columns[k].Key:
 		s.Columns[k] = schemas.Column{Name: name, Kind: schemas.Key, Key: true,
-			Aliases: s.Columns[k].Aliases}
+			Inherit: s.Columns[k].Inherit, Aliases: s.Columns[k].Aliases}
 		d.Notes[name] = why
 	default:
 		for _, spelling := range append([]string{name}, s.Columns[k].Aliases...) {

@@ -137,6 +137,20 @@ func TestDraftListsNoLongEasternNames(t *testing.T) {
 	}
 }
 
+// An invalid cell may be a name, so the draft skips its row instead of listing it as a marker.
+func TestDraftDoesNotQuoteAnInvalidName(t *testing.T) {
+	d := datatest.DraftFor(t, datatest.MakeCSV("price,paid", 200, func(i int, _ *rand.Rand) []any {
+		if i == 3 {
+			return []any{"Zorvek", true}
+		}
+		return []any{i % 77, i%3 == 0}
+	}), infer.DraftOptions{})
+	if shown := datatest.Shown(d) + d.How.Missing; strings.Contains(shown, "Zorvek") ||
+		d.How.SkipBad != 1 || datatest.Drafted(d, "price").Kind != schemas.Numeric {
+		t.Errorf("skips %d rows: %s", d.How.SkipBad, shown)
+	}
+}
+
 // Rare values that could identify a person are omitted from the categories and read as missing.
 func TestDraftLeavesSingleValuesOut(t *testing.T) {
 	text := datatest.MakeCSV("email,source,zip,price,paid", 1000, func(i int, r *rand.Rand) []any {
@@ -144,7 +158,7 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 		zip, price := oneOf(r, "N1|E2"), any(i%77)
 		switch {
 		case i < 4:
-			source, price = "the vicar", "Zorvek"
+			source = "the vicar"
 		case i < 30:
 			source = "kim@example.com"
 		case i < 60:
@@ -156,7 +170,7 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 		return []any{fmt.Sprintf("u%d@example.com", i%50), source, zip, price, i%3 == 0}
 	})
 	d := datatest.DraftFor(t, text, infer.DraftOptions{})
-	for _, value := range []string{"vicar", "@", "Haas", "SW9", "Zorvek"} {
+	for _, value := range []string{"vicar", "@", "Haas", "SW9"} {
 		if strings.Contains(datatest.Shown(d), value) {
 			t.Errorf("%s shows in %s", value, datatest.Shown(d))
 		}
@@ -167,7 +181,8 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 		t.Errorf("%+v: %v", c, err)
 	}
 	d.Schema.Grow = false // otherwise the schema would add the values
-	for other, warnings := range map[string]int{text: 0, "source,zip,paid\nWWW,N1,1\napp,N1,0\n": 1} {
+	for other, warnings := range map[string]int{text: 0,
+		"source,zip,price,paid\nWWW,N1,3,1\napp,N1,4,0\n": 1} {
 		if skipped, err := readers.FormatCSV.Check(strings.NewReader(other), "f", d.Schema,
 			readers.CSV{}); err != nil || len(skipped.Warnings) != warnings {
 			t.Errorf("%q, %v; want %d warnings", skipped.Warnings, err, warnings)

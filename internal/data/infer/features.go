@@ -25,7 +25,7 @@ const (
 const rowsPerID = 3
 
 // chooseFeatures adds the label and the useful feature columns to the schema, and ignores the rest.
-func (d *drafter) chooseFeatures(label *profile, out *Draft) {
+func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 	if label.column.Kind == schemas.ID {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: the label has more than %d "+
 			"distinct values, which only a recommender can predict; add customer and time columns to "+
@@ -33,8 +33,16 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 			label.name, schemas.MaxCategories))
 	}
 	target, when := newTarget(label), d.timeColumn()
+	if group := d.groupColumn(); group != nil {
+		target.countGroupsOnce(group, when)
+	}
+	for _, p := range d.columns {
+		if p.column.Kind == schemas.Time && when != nil && p != when && (p.ignored == "" || p.kept) {
+			d.measureFrom(p, when)
+		}
+	}
 	others := slices.DeleteFunc(slices.Clone(d.columns),
-		func(p *profile) bool { return p == label || p.ignored != "" })
+		func(p *profile) bool { return p == label || p.ignored != "" && !p.kept })
 	for _, p := range others {
 		p.detectCodes(d.rows, target)
 	}
@@ -42,7 +50,12 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 		func(p *profile) bool { return p.isPlainFeature() || p.column.Kind == schemas.Text })
 	for _, p := range others {
 		explained := target.explainedBy(p)
-		p.choose(explained, enough, when)
+		p.choose(explained, enough)
+		if p.kept {
+			if err := p.keep(); err != nil {
+				return err
+			}
+		}
 		if p.ignored == "" {
 			p.warnOfLeak(explained, label, out)
 		}
@@ -51,19 +64,19 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 		func(p *profile) bool { return p.ignored == "" && !p.oneDay })
 	for _, p := range d.columns {
 		// The column that assigns rows to nodes can become a feature only if the schema is drafted
-		// for several nodes, as in `choir try`. The flag d.keepsValues indicates such a draft.
-		if p.namesNodes && d.keepsValues && !p.owner {
+		// for several nodes, as in `choir try`.
+		if p.namesNodes && d.joint && !p.owner && !p.excluded && !p.group {
 			p.listNodes(d.rows)
 		}
 		switch {
 		case p.ignored == "", bare && p.optional:
 			out.take(p)
-		case p.hasPhrases():
+		case p.hasPhrases() && !p.excluded:
 			p.asText()
 			out.ignore(Ignored{p.name, "the column contains short texts, which may be names", &p.column})
 		// Ignore the column, but suggest a definition that the user can add to the schema. Only
 		// definitions without a list of categories are suggested.
-		case p.optional && p.column.Categories == nil:
+		case p.suggested, p.optional && p.column.Categories == nil && p.column.Kind != schemas.Time:
 			out.ignore(Ignored{p.name, p.ignored, &p.column})
 		default:
 			out.ignore(Ignored{p.name, p.ignored, nil})
@@ -72,6 +85,7 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 	if when != nil {
 		d.addTimeParts(when, out)
 	}
+	return nil
 }
 
 // hasPhrases reports whether a column that seemed to hold ids holds short texts instead. The main
@@ -102,11 +116,9 @@ func (p *profile) listNodes(rows int) {
 // choose marks the column as ignored if it is unlikely to be a useful feature. Weak columns are
 // kept if the file has no usable features other than ids. The caller indicates this case by passing
 // false for `enough`.
-func (p *profile) choose(explained float64, enough bool, when *profile) {
+func (p *profile) choose(explained float64, enough bool) {
 	switch kind := p.column.Kind; {
 	case p.ignored != "":
-	case kind == schemas.Time && p != when:
-		p.ignore("a schema can have only one time column")
 	case !enough:
 	case kind == schemas.Sequence:
 		p.ignore("the column contains lists of ids")
@@ -134,30 +146,6 @@ func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
 		"variation; ignore the column unless its value is known at prediction time", 100*explained)
 	p.note = joinNotes("warning: "+text, p.note)
 	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", p.name, text))
-}
-
-// timeColumn chooses the schema's time column. It prefers a column with varying dates, then one
-// with a constant date, and then one with only times of day. In a tie, it chooses the first column
-// with the fewest missing values.
-func (d *drafter) timeColumn() (best *profile) {
-	for _, p := range d.columns {
-		if p.column.Kind == schemas.Time && p.ignored == "" &&
-			(best == nil || p.timeRank() < best.timeRank() ||
-				p.timeRank() == best.timeRank() && p.missing(d.rows) < best.missing(d.rows)) {
-			best = p
-		}
-	}
-	return best
-}
-
-func (p *profile) timeRank() int {
-	switch {
-	case p.clock:
-		return 2
-	case p.oneDay:
-		return 1
-	}
-	return 0
 }
 
 // addTimeParts adds derived columns for the time components (hour, weekday, month) that vary in the

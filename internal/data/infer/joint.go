@@ -29,9 +29,10 @@ type File struct {
 // JointOptions holds the options of [FromFiles].
 type JointOptions struct {
 	DraftOptions
+	Choices Choices         // ignored if Schema is set
 	Schema  *schemas.Schema // the schema that the files must match; if nil, one is inferred
-	Owner   string          // the owner column; if empty, it is detected
-	NoOwner bool            // if true, the schema gets no owner column
+	// AnyTime lets Choices.Time name a column without dates. The draft then chooses the time column.
+	AnyTime bool
 }
 
 // JointDraft is a draft schema that matches several files. Its key column and owner column are set
@@ -50,24 +51,52 @@ type collection struct {
 	files   []*nodeFile
 	columns []*sharedColumn // the union of the columns of all files
 
-	owner   string // the name of the owner column, if the caller gave one
-	noOwner bool
+	choices   Choices
+	anyTime   bool
+	single    bool   // whether the schema is for a single node; see FromOneFile
+	owner     string // the name of the owner column, if the caller gave one
+	noOwner   bool
+	group     string   // the name of the group column, if any
+	inherited []string // the names of the columns that inherit
 }
 
 // nodeFile is one node's file with its column profiles.
 type nodeFile struct {
 	*drafter
-	file io.ReadSeeker
+	file       io.ReadSeeker
+	start      int64  // the offset of the file's first byte
+	piped      bool   // whether the file can be read only once
+	unlabelled []bool // marks the rows that an import leaves out; nil if there are none
+}
+
+// rewind prepares the file for another pass. It does nothing for a pipe.
+func (e *nodeFile) rewind() error {
+	if e.piped {
+		return nil
+	}
+	if _, err := e.file.Seek(e.start, io.SeekStart); err != nil {
+		return fmt.Errorf("read %s: %w", e.name, err)
+	}
+	return nil
+}
+
+func newCollection(f readers.Format, files []File, options JointOptions) *collection {
+	c := &collection{format: f, options: options.DraftOptions, choices: options.Choices,
+		anyTime: options.AnyTime, noOwner: options.Choices.Owner == None}
+	if !c.noOwner {
+		c.owner = options.Choices.Owner
+	}
+	for _, file := range files {
+		c.files = append(c.files,
+			&nodeFile{drafter: &drafter{name: file.Name, how: file.How}, file: file.Reader})
+	}
+	return c
 }
 
 // FromFiles infers one schema for the files of several nodes. If options.Schema is set, it instead
 // detects the format options with which each file matches that schema.
 func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraft, error) {
-	c := &collection{format: f, options: options.DraftOptions, owner: options.Owner,
-		noOwner: options.NoOwner}
-	for _, file := range files {
-		c.files = append(c.files, &nodeFile{&drafter{name: file.Name, how: file.How}, file.Reader})
-	}
+	c := newCollection(f, files, options)
 	var out JointDraft
 	var err error
 	if options.Schema != nil {
@@ -86,6 +115,9 @@ func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraf
 }
 
 func (c *collection) draft() (*Draft, error) {
+	if err := c.choices.check(c.options.Label, c.files[0].how.Positive); err != nil {
+		return nil, err
+	}
 	for _, e := range c.files {
 		if err := c.profileFile(e); err != nil {
 			return nil, err
@@ -99,23 +131,29 @@ func (c *collection) draft() (*Draft, error) {
 		return nil, err
 	}
 	c.match()
-	if err := c.markOwner(); err != nil {
-		return nil, err
+	for _, step := range []func() error{c.checkNames, c.chooseGroup, c.inheritValues, c.markRoles} {
+		if err := step(); err != nil {
+			return nil, err
+		}
 	}
 	all, out, err := c.draftRows()
 	if err != nil {
 		return nil, err
 	}
-	out.Warnings = slices.Concat(c.skipOutliers(out.Schema), c.rareClassWarnings(out.Schema),
-		warnings, out.Warnings)
+	if !c.single {
+		warnings = append(c.rareClassWarnings(out.Schema), warnings...)
+	}
+	out.Warnings = slices.Concat(c.skipOutliers(out.Schema), warnings, out.Warnings)
+	c.withdrawSuggestions(out)
 	c.skipUndated(out.Schema)
+	c.markUnlabelled(out.Schema)
 	if len(c.files) == 1 {
 		out.How = c.files[0].how
 	}
-	if err := c.setOwnerAndKey(all, out); err != nil {
-		return nil, err
+	if c.single {
+		return out, c.suggestIdentity(all, out)
 	}
-	return out, nil
+	return out, c.setOwnerAndKey(all, out)
 }
 
 // draftRows infers a schema from the rows of all files. It also returns the drafter that holds the
@@ -154,11 +192,13 @@ func (c *collection) draftRows() (*drafter, *Draft, error) {
 
 // profileFile profiles a single file and detects its format options.
 func (c *collection) profileFile(e *nodeFile) error {
-	if _, err := e.file.Seek(0, io.SeekStart); err != nil {
-		return fmt.Errorf("read %s: %w", e.name, err)
+	if err := e.rewind(); err != nil {
+		return err
 	}
 	d, err := profileFile(c.format, e.file, drafter{name: e.name, how: e.how, options: c.options,
-		keepsValues: true, outliers: e.outliers})
+		choices: c.choices, anyTime: c.anyTime, joint: !c.single, keepsValues: true,
+		outliers: e.outliers,
+		inherits: inheritance{group: e.inherits.group, columns: e.inherits.columns}})
 	if err == nil {
 		e.drafter = d
 	}
@@ -227,6 +267,15 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 		_, err := c.check(e, s)
 		return err == nil
 	})
+	// A derived label needs no positive class. The checks only confirm that a given one matches.
+	if schemas.IsDerived(&s.Columns[schemas.LabelIndex(s)]) {
+		positive = ""
+		defer func() {
+			for _, e := range c.files {
+				e.how.Positive = ""
+			}
+		}()
+	}
 	if len(unfit) == 0 {
 		return out, nil
 	}
@@ -298,7 +347,7 @@ func (c *collection) checkAll(out *Draft) error {
 	if len(c.files) > 1 {
 		out.Skipped = all
 	}
-	if unlabelled != nil {
+	if unlabelled != nil && out.Schema.LabelDelay == "" {
 		out.Skipped.Notes = append(out.Skipped.Notes, fmt.Sprintf(
 			"skipping rows with no value for %s: %s", out.Schema.Label, strings.Join(unlabelled, ", ")))
 	}
@@ -307,8 +356,8 @@ func (c *collection) checkAll(out *Draft) error {
 
 // check validates a file as if it were imported into an empty table.
 func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, error) {
-	if _, err := e.file.Seek(0, io.SeekStart); err != nil {
-		return validate.Skipped{}, fmt.Errorf("read %s: %w", e.name, err)
+	if err := e.rewind(); err != nil || e.piped {
+		return validate.Skipped{}, err
 	}
 	how, table := e.how, s
 	how.Earlier = &dialects.Dialect{}

@@ -20,6 +20,10 @@ type sharedColumn struct {
 	all  *profile   // the profile over the pooled rows of all files
 
 	clash string // a warning, set if the column's kind differs between files
+	// derived is true for a label that is derived from the cells as the files write them. `positive`
+	// then holds the caller's list of true values, if any.
+	derived  bool
+	positive string
 }
 
 // each calls do for every file in which the column has values.
@@ -94,7 +98,7 @@ func (c *collection) nameAsCaller() {
 // nil if no file has such a column.
 func (c *collection) column(name string) *sharedColumn {
 	at := slices.IndexFunc(c.columns, func(s *sharedColumn) bool { return s.name == name })
-	if at < 0 {
+	if at < 0 && name != "" {
 		at = slices.IndexFunc(c.columns,
 			func(s *sharedColumn) bool { return sameName(s.name, name) })
 	}
@@ -108,17 +112,18 @@ func (c *collection) column(name string) *sharedColumn {
 func (c *collection) pool(label *sharedColumn) *drafter {
 	first := c.files[0]
 	d := &drafter{name: fmt.Sprintf("%s and the other files", first.name), options: c.options,
-		how: readers.CSV{Zone: first.how.Zone}, byName: map[string]int{}}
+		how: readers.CSV{Zone: first.how.Zone}, byName: map[string]int{},
+		choices: c.choices, anyTime: c.anyTime, joint: true, keepsValues: true}
 	// Do not guess the label's positive class from the combined rows. It is chosen for each file
 	// separately.
 	d.options.Assume = false
 	if label != nil {
-		d.options.Label = label.name
+		d.options.Label, d.how.Positive = label.name, label.positive
 	}
 	normalizers := make([]normalizer, len(c.columns))
 	for k, s := range c.columns {
 		s.all = d.add(s.name, len(c.columns))
-		s.all.owner = s.in[0] != nil && s.in[0].owner
+		s.all.role = cmp.Or(s.in...).role
 		normalizers[k] = newNormalizer(s, s == label)
 	}
 	for i, e := range c.files {
@@ -137,8 +142,9 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 					_ = s.all.observe(next[k]())
 				}
 			}
-			d.rows++
+			d.finishRow()
 		}
+		d.fileEnds = append(d.fileEnds, d.rows)
 	}
 	for _, s := range c.columns {
 		s.all.resize(min(d.rows, d.sampleSize()))
@@ -150,12 +156,13 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 // normalizer converts a column's values from different files to one common format.
 type normalizer struct {
 	label     bool
+	verbatim  bool              // whether only dates are converted
 	booleans  bool              // whether the column's values are booleans, such as yes and no
 	canonical map[string]string // maps each lower-cased word to the form in which it first occurred
 }
 
 func newNormalizer(s *sharedColumn, label bool) normalizer {
-	return normalizer{label: label, canonical: map[string]string{},
+	return normalizer{label: label, verbatim: s.derived, canonical: map[string]string{},
 		booleans: !s.every(isNumbers) && s.every((*profile).isBoolean)}
 }
 
@@ -177,7 +184,7 @@ func (s normalizer) reader(p *profile, positive string) func() string {
 		text := next()
 		switch {
 		case text == "":
-		case schemas.IsMissingWord(text):
+		case schemas.IsMissingWord(text), s.verbatim && !times:
 		case s.label && positive != "":
 			return strconv.FormatBool(text == schemas.Composed(positive))
 		case s.booleans:
@@ -229,7 +236,7 @@ func (c *collection) inherit(s *sharedColumn, label bool) {
 		}
 	})
 	switch {
-	case label, all.owner:
+	case label, all.owner, all.group:
 	case numbers != nil && words != nil && !s.every((*profile).isBoolean):
 		all.unusable = cmp.Or(all.unusable,
 			"the column contains numbers or dates in some files but text in others")
@@ -260,7 +267,7 @@ func (p *profile) applyFileEvidence() {
 		p.column, p.optional = schemas.Column{Name: p.name}, false
 		p.ignorePersonal(in.personal)
 	case p.serials && p.personal == "" && p.column.Kind != schemas.Time &&
-		p.column.Kind != schemas.Text:
+		p.column.Kind != schemas.Text && p.column.Duration == "":
 		p.asHashedID(0)
 		p.ignored = allDistinct
 	}
@@ -339,11 +346,11 @@ func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []stri
 				without = append(without, c.files[i].name)
 			}
 		}
-		if without != nil {
+		if without != nil && !schema.Columns[k].Filled {
 			warnings = append(warnings, fmt.Sprintf("column %s is absent or empty in %s; its values there "+
 				"are treated as missing", s.name, strings.Join(without, ", ")))
 		}
-		if schema.Columns[k].Kind == schemas.Numeric {
+		if schema.Columns[k].Kind == schemas.Numeric && schema.Columns[k].Duration == "" {
 			warnings = append(warnings, c.unitWarnings(s)...)
 		}
 		if schema.Columns[k].Kind == schemas.Category && s.name != schema.Label {

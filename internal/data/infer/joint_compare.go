@@ -122,7 +122,7 @@ func (c *collection) countRows(
 	return rows
 }
 
-// rowHashes yields, for each row of a file, the hash of its values in the given columns.
+// rowHashes yields a hash of the given columns for each row of a file that is not left out.
 func (c *collection) rowHashes(
 	file int, columns []*sharedColumn, seed maphash.Seed,
 ) iter.Seq[uint64] {
@@ -133,12 +133,12 @@ func (c *collection) rowHashes(
 		}
 		var hash maphash.Hash
 		hash.SetSeed(seed)
-		for range c.files[file].rows {
+		for row := range c.files[file].logged {
 			hash.Reset()
 			for _, next := range values {
 				_, _ = hash.WriteString(next() + "\x00") // maphash writes never fail
 			}
-			if !yield(hash.Sum64()) {
+			if !c.files[file].isLeftOut(row) && !yield(hash.Sum64()) {
 				return
 			}
 		}

@@ -1,6 +1,7 @@
 package infer
 
 import (
+	"fmt"
 	"hash/maphash"
 	"math"
 	"regexp"
@@ -37,7 +38,8 @@ var (
 	// separators.
 	rowCount = regexp.MustCompile(
 		`(?i)^(?:row|zeile|line|rec|record|index|idx)?[ _#-]*(\d{1,3}(?:\D\d{3})+|\d+)(?:[.,]0+)?$`)
-	lineNames = regexp.MustCompile(
+	orderLineNames = regexp.MustCompile(`(?i)(order|invoice|line).?item`)
+	lineNames      = regexp.MustCompile(
 		`(?i)(^|[^a-z]|order|invoice)(line|pos|position|行号)([^a-z]|$|id|n[our])`)
 )
 
@@ -45,7 +47,9 @@ var (
 // none, the schema gets no key. It returns an error if the files cannot be imported even without a
 // key.
 func (c *collection) setKey(all *drafter, out *Draft) error {
-	out.Key = nil
+	if out.Key = nil; c.choices.Key != nil {
+		return c.setChosenKey(out)
+	}
 	for _, key := range c.keys(all, out.Schema) {
 		with := *out
 		with.Schema, with.Ignored = c.keyed(out, key)
@@ -59,6 +63,73 @@ func (c *collection) setKey(all *drafter, out *Draft) error {
 		return nil
 	}
 	return c.checkAll(out)
+}
+
+// setChosenKey gives the schema the key that the caller named.
+func (c *collection) setChosenKey(out *Draft) error {
+	var key []*sharedColumn
+	for _, name := range named(c.choices.Key...) {
+		key = append(key, c.column(name))
+	}
+	if key == nil {
+		return c.checkAll(out)
+	}
+	out.Schema, out.Ignored = c.keyed(out, key)
+	for i := range out.Schema.Columns {
+		// Values that are hashed or truncated for a model cannot identify a row. Such a column is then
+		// only a key.
+		k := &out.Schema.Columns[i]
+		if k.Key && k.Name != out.Schema.Label && (k.Kind == schemas.Text ||
+			k.Kind == schemas.ID && !k.Owner && len(k.Categories) == 0) {
+			*k = schemas.Column{Name: k.Name, Kind: schemas.Key, Key: true, Inherit: k.Inherit,
+				Aliases: k.Aliases}
+		}
+	}
+	if slices.ContainsFunc(key, func(s *sharedColumn) bool { return s.name == out.Owner }) {
+		out.Owner = ""
+	}
+	err := out.Schema.Validate()
+	if err == nil {
+		err = c.checkAll(out)
+	}
+	if err != nil {
+		return fmt.Errorf("--key: %w", err)
+	}
+	return nil
+}
+
+// markUnlabelled records the rows that an import leaves out because they have no label. They need
+// no key.
+func (c *collection) markUnlabelled(s *schemas.Schema) {
+	label := &s.Columns[schemas.LabelIndex(s)]
+	if label.Filled || s.LabelDelay != "" {
+		return
+	}
+	for i, e := range c.files {
+		next := c.column(s.Label).in[i].recorded.reader()
+		for range e.logged {
+			e.unlabelled = append(e.unlabelled, schemas.IsEmptyCell(label, next()))
+		}
+	}
+}
+
+func (e *nodeFile) isLeftOut(row int) bool { return e.unlabelled != nil && e.unlabelled[row] }
+
+// isComplete reports whether the column has a value in every row that is not left out.
+func (c *collection) isComplete(s *sharedColumn) bool {
+	for i, p := range s.in {
+		if p == nil {
+			return false
+		}
+		if e := c.files[i]; p.values-p.nullWords < e.rows {
+			for row, text := range e.cells(p) {
+				if text == "" && !e.isLeftOut(row) {
+					return false
+				}
+			}
+		}
+	}
+	return true
 }
 
 // keys returns the combinations of columns that could form the table's key, most likely first:
@@ -76,14 +147,15 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 	var when *sharedColumn
 	timed := slices.ContainsFunc(s.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Time })
-	events := slices.ContainsFunc(all.columns, func(p *profile) bool { return p.header.Reference })
+	events := slices.ContainsFunc(all.columns,
+		func(p *profile) bool { return p.header.Reference || p.group })
 	for _, one := range c.columns {
 		p, h, k := one.all, one.all.header, schemas.ColumnIndex(s, one.name)
 		if k >= 0 && s.Gathers() {
 			log = append(log, one)
 		}
 		switch unique := one.every(func(p *profile) bool { return p.unique }); {
-		case p.values-p.nullWords < all.rows || p.name == s.Label && !s.Gathers():
+		case !c.isComplete(one) || p.name == s.Label && !s.Gathers():
 		case k >= 0 && s.Columns[k].Kind == schemas.Time:
 			when = one
 		case p.rounded || p.lists || p.long || p.unusable != "" || p.fits(schemas.Numeric) &&
@@ -91,12 +163,17 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 		case lineNames.MatchString(p.name) && p.fits(schemas.Numeric) && !unique && !h.Measure:
 			lines = append(lines, one)
 		case h.Measure || p.booleans:
+		// The ids of order lines come from a database, unless they count the file's rows.
+		case h.Item && h.ID && unique && orderLineNames.MatchString(p.name):
+			if !p.rising || !c.isRowCounter(one, all.rows) {
+				ids = append(ids, one)
+			}
 		case p.personal != "":
 			if h.Person && h.ID && unique && !timed && !events && all.rows >= minPeopleRows &&
 				!c.isRowCounter(one, all.rows) {
 				ids = append(ids, one)
 			}
-		case h.Reference && (k < 0 || h.ID), h.ID && !h.Thing() && unique:
+		case p.group, h.Reference && (k < 0 || h.ID), h.ID && !h.Thing() && unique:
 			if !c.isRowCounter(one, all.rows) {
 				ids = append(ids, one)
 			}
@@ -110,6 +187,10 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 	// come before item names, and purely descriptive columns come last.
 	slices.SortStableFunc(things,
 		func(a, b *sharedColumn) int { return b.all.identifierRank() - a.all.identifierRank() })
+	// Of the ids that the lines of an order share, the group column is the most reliable.
+	if at := slices.IndexFunc(ids, func(s *sharedColumn) bool { return s.all.group }); at > 0 {
+		ids[0], ids[at] = ids[at], ids[0]
+	}
 	for _, id := range ids {
 		for _, line := range lines {
 			keys = append(keys, []*sharedColumn{id, line})
@@ -157,8 +238,12 @@ func (c *collection) isRowCounter(s *sharedColumn, rows int) bool {
 	counts := rowNumbers.MatchString(s.name)
 	c.each(s, func(e *nodeFile, p *profile) {
 		low, high, next := math.Inf(1), math.Inf(-1), p.recorded.reader()
-		for range e.rows {
-			x, isCount := countIn(next())
+		for range e.logged {
+			text := next()
+			if text == "" {
+				continue
+			}
+			x, isCount := countIn(text)
 			if !isCount {
 				return
 			}
@@ -243,7 +328,7 @@ func (c *collection) daily(when *sharedColumn) bool {
 // with such a column cannot be keyed by its time and item columns, because two orders may contain
 // the same item at the same time.
 func (s *sharedColumn) groupsLines() bool {
-	return s.all.header.Reference && s.all.column.Kind == schemas.ID &&
+	return s.all.group || s.all.header.Reference && s.all.column.Kind == schemas.ID &&
 		!s.every(func(p *profile) bool { return p.unique })
 }
 
@@ -284,7 +369,7 @@ func (c *collection) fillsGrid(when *sharedColumn, of []*sharedColumn) bool {
 	// the column's values were random.
 	clashes := make([]float64, len(of))
 	for i, e := range c.files {
-		rows, series := float64(e.rows), float64(c.countDistinct(i, of, false))
+		rows, series := float64(e.logged), float64(c.countDistinct(i, of, false))
 		filled := rows / series / float64(c.countDistinct(i, []*sharedColumn{when}, false))
 		if filled < minFilled || rows < 2*series {
 			continue
@@ -308,7 +393,13 @@ func (c *collection) pairs(file int, columns []*sharedColumn) (pairs float64) {
 // identifies reports whether the key is unique within every file.
 func (c *collection) identifies(key []*sharedColumn) bool {
 	for i, e := range c.files {
-		if c.countDistinct(i, key, true) < e.rows {
+		rows := e.logged
+		for _, leftOut := range e.unlabelled {
+			if leftOut {
+				rows--
+			}
+		}
+		if c.countDistinct(i, key, true) < rows {
 			return false
 		}
 	}
@@ -342,7 +433,7 @@ func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ig
 			continue
 		}
 		s.Columns = slices.Insert(s.Columns, 0, schemas.Column{Name: one.name, Kind: schemas.Key,
-			Key: true, Aliases: c.otherNames(one)})
+			Key: true, Inherit: Inherits(d, one.name), Aliases: c.otherNames(one)})
 	}
 	return s, ignored
 }

@@ -22,13 +22,27 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 			return nil, nil, fmt.Errorf("%w; every shop's file must have the label column; %s",
 				err, aliasHint)
 		}
-		if p.values == p.nullWords {
+	}
+	positive := c.files[0].how.Positive
+	label.derived = c.derivesLabel(label, positive)
+	for i, p := range label.in {
+		e := c.files[i]
+		if label.derived {
+			label.positive, e.how.Positive = positive, ""
+		}
+		// A label that asks whether the cell is filled is false in a file without values.
+		filled := label.derived && (c.choices.Filled || label.every(func(p *profile) bool {
+			return len(p.nonNullWords()) == 1
+		}))
+		if !filled && p.values == p.nullWords {
 			return nil, nil, fmt.Errorf("%s: column %s is empty; every shop's file must have values for "+
 				"the label",
 				e.name, p.name)
 		}
 	}
-	positive := c.files[0].how.Positive
+	if label.derived {
+		return label, nil, nil
+	}
 	if positive == "" {
 		positive = c.guessPositive(label)
 	}
@@ -124,8 +138,8 @@ func (c *collection) givePositive(label *sharedColumn, positive string) error {
 		if e.how.Positive == "" &&
 			(theirs == nil || !p.isBoolean() || !own && !schemas.IsBoolean(positive)) {
 			return fmt.Errorf("%s: column %s: no row has the value %s, which was given as the "+
-				"positive class",
-				e.name, p.name, schemas.Quoted(positive))
+				"positive class; the values are %.500s",
+				e.name, p.name, schemas.Quoted(positive), schemas.QuotedList(p.nonNullWords()))
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode"
 
+	"choir.example/internal/config/nearest"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/readers"
@@ -18,7 +19,7 @@ import (
 
 // A single invalid cell such as "tbd" should not make a price column unusable. Likewise, a typo
 // such as "yse" should not add a third class to the label. Such cells are called outliers, and are
-// ignored when a schema is inferred from several files.
+// ignored when a schema is inferred.
 //
 // Imports then read an outlier's text as a missing value. This is not possible if the same text is
 // valid elsewhere in the file. In that case, imports skip the outlier's row.
@@ -46,7 +47,8 @@ func (c *collection) hideOutliers(files []*nodeFile, s *schemas.Schema) error {
 	for _, e := range files {
 		var found []*outliers
 		for _, column := range c.columns {
-			if p := column.in[slices.Index(c.files, e)]; p != nil && !p.lists && p.unusable == "" {
+			if p := column.in[slices.Index(c.files, e)]; p != nil && !p.lists && p.unusable == "" &&
+				!e.piped {
 				if one := c.outliersOf(e, column, p, s); one != nil {
 					found = append(found, one)
 				}
@@ -71,11 +73,17 @@ func (c *collection) outliersOf(
 ) *outliers {
 	h := p.header
 	if p.values < minValues || p.fits(schemas.Numeric) || p.fits(schemas.Time) || p.isBoolean() ||
-		sameName(p.name, c.options.NodesBy) {
+		!p.durations.rejected || sameName(p.name, c.options.NodesBy) {
 		return nil
 	}
 	label := sameName(p.name, c.options.Label) || s != nil && sameName(p.name, s.Label) ||
 		e.how.Positive != "" && p.hasWord(e.how.Positive) != ""
+	// Any text is valid in a label that asks whether it is filled, or is one of several values.
+	if label && (c.choices.Filled || strings.Contains(e.how.Positive, ",") ||
+		s != nil && s.Columns[schemas.LabelIndex(s)].Kind == schemas.Boolean &&
+			schemas.IsDerived(&s.Columns[schemas.LabelIndex(s)])) {
+		return nil
+	}
 	names := !h.Measure && (h.Reference || h.ID || h.Item || h.Code || h.Person || h.Contact)
 	found := e.unreadable(p, schemas.Time, "a date")
 	// Look for non-numeric cells only if the column's name does not suggest ids. An id column may
@@ -83,21 +91,50 @@ func (c *collection) outliersOf(
 	if found == nil && !names {
 		found = e.unreadable(p, schemas.Numeric, "a number")
 	}
+	if found == nil {
+		found = e.misfits(p, "a duration", func(text string) bool {
+			_, ok := schemas.ParseDuration(text)
+			return ok
+		})
+	}
 	if p.hasFewValues() && (label || !names) {
 		words := p.nonNullWords()
 		if found == nil {
 			found = e.misfits(p, "yes or no", schemas.IsBoolean)
 		}
 		slices.SortStableFunc(words, func(a, b string) int { return p.words[b] - p.words[a] })
-		if found == nil && label && len(words) > 2 && p.words[words[2]] < minFrequency(e.rows) {
+		if found == nil && label && len(words) > 2 && p.words[words[2]] < minFrequency(e.rows) &&
+			c.mayBeTypos(e, words) {
 			found = e.misfits(p, schemas.Quoted(words[0])+" or "+schemas.Quoted(words[1]),
 				func(word string) bool { return word == words[0] || word == words[1] })
 		}
 	}
-	if found == nil || found.hasFrequentWord(column) {
+	if found == nil || found.hasFrequentWord(column) ||
+		label && found.rows[p.hasWord(e.how.Positive)] != nil {
 		return nil
 	}
 	return found
+}
+
+// mayBeTypos reports whether the rare values of a label may be misspellings of its two frequent
+// ones, which come first in `words`. If the caller names the positive class, other values are
+// ordinary negatives, and only similar words count. The draft of a single file lists rare classes.
+func (c *collection) mayBeTypos(e *nodeFile, words []string) bool {
+	if e.how.Positive == "" {
+		return !c.single
+	}
+	return !slices.ContainsFunc(words[2:],
+		func(word string) bool { return nearest.Word(word, words[:2]) == "" })
+}
+
+// withdrawSuggestions removes the suggested definitions that an outlier would not fit.
+func (c *collection) withdrawSuggestions(out *Draft) {
+	for i, ignored := range out.Ignored {
+		if ignored.As != nil && ignored.As.Since != "" && slices.ContainsFunc(c.files,
+			func(e *nodeFile) bool { return e.outlierWords(ignored.Name) != nil }) {
+			out.Ignored[i].As = nil
+		}
+	}
 }
 
 // hasFrequentWord reports whether one of the suspected typos occurs so often in some file that it
@@ -135,7 +172,7 @@ func (e *nodeFile) unreadable(p *profile, kind schemas.Kind, want string) *outli
 func (e *nodeFile) misfits(p *profile, want string, fits func(string) bool) *outliers {
 	s := &outliers{column: p.name, want: want, rows: map[string][]int{}}
 	next, all, unusual, few := p.recorded.reader(), 0, 0, max(1, p.values/valuesPerOutlier)
-	for row := range e.rows {
+	for row := range e.logged {
 		text := next()
 		if text == "" || schemas.IsMissingWord(text) || fits(text) {
 			continue
@@ -168,12 +205,12 @@ func (e *nodeFile) findEmpty() {
 	needed := map[string]bool{}
 	for _, s := range e.outliers {
 		for word := range s.rows {
-			needed[word] = !plainWord(word) || word == s.column
+			needed[word] = !plainWord(word) || word == s.column || !e.mayQuote(word)
 		}
 	}
 	for _, p := range e.columns {
 		own, next := e.outlierWords(p.name), p.recorded.reader()
-		for range e.rows {
+		for range e.logged {
 			text := next()
 			if _, isOutlier := needed[text]; isOutlier && !isGap(text) && !slices.Contains(own,
 				text) {
@@ -187,6 +224,13 @@ func (e *nodeFile) findEmpty() {
 			s.empty[word] = !needed[word]
 		}
 	}
+}
+
+// mayQuote reports whether a draft may repeat an invalid cell. The draft of a single file has its
+// format options in a comment, which must not reveal a name.
+func (e *nodeFile) mayQuote(word string) bool {
+	return e.joint || isQuotable(word) || isGap(word) ||
+		word == strings.ToUpper(word) && isQuotable(strings.ToLower(word))
 }
 
 // outlierWords returns the distinct values of a column's outliers in order of first occurrence.
@@ -222,8 +266,12 @@ func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 			}
 			if empty != nil {
 				e.addMissing(empty)
-				warnings = append(warnings, e.describe(s, empty)+"; such cells are treated as missing, also "+
-					"in later imports, as if you had passed "+dialects.FlagText("missing", e.how.Missing))
+				how := ", also in later imports, as if you had passed "
+				if c.single {
+					how = " if you import the file with "
+				}
+				warnings = append(warnings, e.describe(s, empty)+"; such cells are treated as missing"+how+
+					dialects.FlagText("missing", e.how.Missing))
 			}
 			if others != nil {
 				warnings = append(warnings, e.describe(s, others)+
@@ -244,8 +292,8 @@ func (s *outliers) matters(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
 		named := sameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)
 		listed := slices.ContainsFunc(c.Categories, func(w string) bool { return s.rows[w] != nil })
-		return named && !listed && (c.Kind == schemas.Numeric || c.Kind == schemas.Time ||
-			c.Kind == schemas.Boolean || c.Name == schema.Label)
+		return named && !listed && !c.Filled && c.OneOf == nil && (c.Kind == schemas.Numeric ||
+			c.Kind == schemas.Time || c.Kind == schemas.Boolean || c.Name == schema.Label)
 	})
 }
 
@@ -265,8 +313,11 @@ func (e *nodeFile) describe(s *outliers, words []string) string {
 		more, first = more+len(s.rows[word]), min(first, s.rows[word][0])
 	}
 	name, line := e.locator.Place(e.name, e.lines[first])
-	text := fmt.Sprintf("%s:%d: column %s: %s is not %s", name, line, s.column,
-		schemas.Quoted(words[0]), s.want)
+	value := "the value"
+	if e.mayQuote(words[0]) {
+		value = schemas.Quoted(words[0])
+	}
+	text := fmt.Sprintf("%s:%d: column %s: %s is not %s", name, line, s.column, value, s.want)
 	if more > 0 {
 		text += ", and the same applies to " + format.Count(more, "more cell")
 	}

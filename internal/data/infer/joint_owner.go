@@ -21,10 +21,6 @@ func (c *collection) markOwner() error {
 		return nil
 	}
 	owner := c.column(c.owner)
-	if owner == nil {
-		_, err := c.files[0].findColumn(c.owner)
-		return fmt.Errorf("--owner: %w", err)
-	}
 	if owner == c.column(c.options.Label) {
 		return fmt.Errorf("--owner: column %s is the label, so it cannot also be the owner column",
 			owner.name)
@@ -92,40 +88,40 @@ func (c *collection) chooseOwner(all *drafter, out *Draft) (*sharedColumn, error
 	case c.owner != "":
 		return named, nil
 	}
-	var candidates []*sharedColumn
-	for _, p := range all.columns {
-		if p.identifiesCustomers() && slices.Contains(s.Ignore, p.name) {
-			candidates = append(candidates, c.column(p.name))
-		} else if p.identifiesCustomers() && p.name != s.Label && out.Owner == "" {
-			out.Warnings = append(out.Warnings,
-				fmt.Sprintf("column %s seems to identify customers, but is used as a model input; to use it "+
-					"only as the customer id (the owner column) and not as an input, pass its name to --owner",
-					p.name))
+	var candidates, inAll []*profile
+	for _, p := range all.customerColumns() {
+		switch {
+		case !slices.Contains(s.Ignore, p.name) && !p.group:
+			if p.name != s.Label && out.Owner == "" {
+				out.Warnings = append(out.Warnings, fmt.Sprintf("column %s seems to identify customers, but "+
+					"is used as a model input; to use it only as the customer id (the owner column) and not "+
+					"as an input, pass its name to --owner", p.name))
+			}
+		case slices.Contains(c.column(p.name).in, nil):
+			candidates = append(candidates, p)
+		default:
+			inAll = append(inAll, p)
 		}
+	}
+	if inAll != nil {
+		candidates = inAll
 	}
 	if candidates == nil {
 		return nil, nil
 	}
-	// Prefer a column that all files have, and among those a column whose name suggests an id.
-	rank := func(s *sharedColumn) int {
-		switch {
-		case slices.Contains(s.in, nil):
-			return 2
-		case !s.all.header.ID:
-			return 1
-		}
-		return 0
-	}
-	return slices.MinFunc(candidates, func(a, b *sharedColumn) int { return rank(a) - rank(b) }),
-		nil
+	return c.column(all.likeliestCustomer(candidates).name), nil
 }
 
 // setOwner replaces the draft's schema with a copy in which the given ignored column is the owner
 // column. The column is optional, so that rows of guest customers are still imported.
 func (c *collection) setOwner(d *Draft, owner *sharedColumn) {
 	d.Schema, d.Ignored = c.withoutIgnoring(d.Schema, d.Ignored, owner)
-	d.Schema.Columns = slices.Insert(d.Schema.Columns, 0,
-		schemas.Column{Name: owner.name, Owner: true, Aliases: c.otherNames(owner)})
+	// The owner may already be in the schema as the group column.
+	d.Schema.Columns = slices.DeleteFunc(d.Schema.Columns,
+		func(c schemas.Column) bool { return c.Name == owner.name })
+	d.Schema.Columns = slices.Insert(d.Schema.Columns, 0, schemas.Column{Name: owner.name, Owner: true,
+		Group: owner.all.group, Inherit: Inherits(d, owner.name),
+		Aliases: c.otherNames(owner)})
 	d.Schema.Complete()
 	d.Owner = ""
 }

@@ -99,12 +99,47 @@ func (d *drafter) suggestOwner(s *schemas.Schema) string {
 	if slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Owner }) {
 		return ""
 	}
-	for _, p := range d.columns {
-		if p.identifiesCustomers() && !p.rounded && slices.Contains(s.Ignore, p.name) {
-			return p.name
-		}
+	candidates := slices.DeleteFunc(d.customerColumns(),
+		func(p *profile) bool { return p.rounded || !slices.Contains(s.Ignore, p.name) })
+	if len(candidates) == 0 {
+		return ""
 	}
-	return ""
+	return d.likeliestCustomer(candidates).name
+}
+
+// customerColumns returns the columns that seem to identify customers. If no column's name says so,
+// it returns the e-mail addresses and user names that recur at different times.
+func (d *drafter) customerColumns() []*profile {
+	found := slices.DeleteFunc(slices.Clone(d.columns),
+		func(p *profile) bool { return !p.identifiesCustomers() })
+	when := d.timeColumn()
+	if len(found) > 0 || when == nil {
+		return found
+	}
+	return slices.DeleteFunc(slices.Clone(d.columns),
+		func(p *profile) bool { return !p.isLogin() || !d.spansTimes(p, when) })
+}
+
+// isLogin reports whether the column holds the e-mail addresses or user names of customers.
+func (p *profile) isLogin() bool {
+	h := p.header
+	return p.personal != "" && !h.Staff && (h.Person && 2*p.digits > p.values ||
+		shareOf(p.distinct(fewIDs), func(word string) bool { return strings.Contains(word, "@") }) > .5)
+}
+
+// likeliestCustomer chooses among columns of personal data. It prefers values that recur at
+// different times, then ids, and then e-mail addresses or user names.
+func (d *drafter) likeliestCustomer(candidates []*profile) *profile {
+	when := d.timeColumn()
+	rank := func(p *profile) (rank int) {
+		for _, good := range []bool{when == nil || d.spansTimes(p, when), p.header.ID, p.isLogin()} {
+			if rank *= 2; good {
+				rank++
+			}
+		}
+		return rank
+	}
+	return slices.MaxFunc(candidates, func(a, b *profile) int { return rank(a) - rank(b) })
 }
 
 // identifiesCustomers reports whether the column seems to identify the customer that a row belongs

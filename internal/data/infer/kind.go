@@ -47,8 +47,10 @@ func (p *profile) inferKind(rows int) {
 		p.column.Kind = schemas.Boolean
 	case p.booleans:
 		p.ignored = "the column mixes booleans with other values"
-	case p.fits(schemas.Time) && p.header.Contact:
+	case p.holdsBirthDates():
 		p.ignorePersonal("dates of birth")
+	case p.isDurations():
+		p.asDuration()
 	case p.fits(schemas.Time), p.isTimestamp():
 		p.column.Kind = schemas.Time
 	case p.fits(schemas.Numeric):
@@ -303,7 +305,10 @@ func joinNotes(a, b string) string {
 	return a + "; " + b
 }
 
-const allDistinct = "the value is different in every row"
+const (
+	allDistinct      = "the value is different in every row"
+	identifiesEvents = "the column identifies an order, a payment or a visit"
+)
 
 // asHashedID makes the column a hashed id, so that the schema lists none of its values. It marks
 // the column as ignored if its values are unique or identify transactions.
@@ -320,7 +325,7 @@ func (p *profile) asHashedID(rows int) {
 	case p.unique && rows >= fewRows:
 		p.ignored = "no value occurs more than once"
 	case p.header.Reference:
-		p.ignored = "the column identifies an order, a payment or a visit"
+		p.ignored = identifiesEvents
 	}
 }
 

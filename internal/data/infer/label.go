@@ -23,35 +23,55 @@ func (d *drafter) chooseLabel() (*profile, error) {
 	if p == nil && err == nil {
 		p = d.guessLabel()
 	}
-	switch positive := schemas.Composed(d.how.Positive); {
+	switch {
 	case err != nil:
 		return nil, err
-	case positive != "" && (p == nil || !p.isBinaryWith(positive)):
-		return nil, fmt.Errorf("%s: cannot find the label: expected a column with two values, one of "+
-			"which is the positive class %s",
-			d.name, schemas.Quoted(positive))
+	case p == nil && d.how.Positive != "":
+		return nil, fmt.Errorf("%s: %w: no column of classes has the positive class %s", d.name,
+			ErrLabel, schemas.Quoted(d.how.Positive))
 	case p == nil:
 		return nil, fmt.Errorf("%s: %w: no column contains numbers or classes",
 			d.name, ErrLabel)
-	case positive == "" && d.options.Assume && !p.fits(schemas.Boolean):
-		d.how.Positive = p.positive()
 	}
-	if err := p.asLabel(d.rows, d.how.Positive != ""); err != nil {
+	if err := d.convertLabel(p); err != nil {
 		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, p.name, err)
 	}
-	if n := p.missing(d.rows); n > 0 {
+	if n := p.missing(d.rows); n > 0 && !p.column.Filled && d.choices.LabelDelay == "" {
 		p.note = joinNotes(format.Plural(fmt.Sprint(n), "row has no label and is",
 			"rows have no label and are")+" skipped", p.note)
 	}
 	return p, nil
 }
 
+// convertLabel gives the column a kind that is valid for a label.
+func (d *drafter) convertLabel(p *profile) error {
+	if derived, err := d.deriveLabel(p); derived {
+		return err
+	}
+	if d.how.Positive == "" && d.options.Assume && !p.fits(schemas.Boolean) {
+		d.how.Positive = p.positive()
+	}
+	if err := p.asLabel(d.rows, d.how.Positive != ""); err != nil {
+		return err
+	}
+	if len(p.words) == 1 && d.rows >= fewRows {
+		return errSingleValue(schemas.Quoted(p.previous))
+	}
+	return nil
+}
+
 // guessLabel returns the column that is most likely the label, or nil if there is no candidate.
 func (d *drafter) guessLabel() *profile {
-	if d.how.Positive != "" {
-		return d.lastColumn(func(p *profile) bool {
-			return p.isBinaryWith(schemas.Composed(d.how.Positive)) && !p.numbers && !p.namesNodes
-		})
+	if positive := schemas.Composed(d.how.Positive); positive != "" {
+		return cmp.Or(d.lastColumn(func(p *profile) bool {
+			return p.isBinaryWith(positive) && !p.numbers && !p.namesNodes
+		}), d.lastColumn(func(p *profile) bool {
+			if p.column.Kind != schemas.Category {
+				return false
+			}
+			_, missing := p.findValues(positive)
+			return missing == ""
+		}))
 	}
 	whole := func(kind schemas.Kind) func(*profile) bool {
 		return func(p *profile) bool { return p.column.Kind == kind && p.canBeLabel(d.rows) }
@@ -91,10 +111,11 @@ func (d *drafter) guessLabel() *profile {
 	return nil
 }
 
-// lastColumn returns the last column for which fits returns true, or nil if there is none.
+// lastColumn returns the last column for which fits returns true, or nil if there is none. It skips
+// the columns that the caller wants ignored or kept as inputs.
 func (d *drafter) lastColumn(fits func(*profile) bool) *profile {
 	for _, p := range slices.Backward(d.columns) {
-		if fits(p) {
+		if !p.excluded && !p.kept && fits(p) {
 			return p
 		}
 	}
@@ -191,7 +212,7 @@ func (p *profile) asLabel(rows int, positive bool) error {
 	case was.Kind == schemas.Sequence:
 		return errors.New("the column contains lists of ids")
 	case was.Kind == schemas.Time:
-		return errors.New("the column contains dates or times; predict a duration instead")
+		return errors.New("the column contains times of day; predict a duration instead")
 	case positive, p.fits(schemas.Boolean):
 		p.column.Kind = schemas.Boolean
 	case p.fits(schemas.Numeric) && !classes:

@@ -143,7 +143,8 @@ func (d *drafter) hidePrivateValues() {
 	if at := slices.IndexFunc(d.columns, func(p *profile) bool { return p.owner }); at >= 0 {
 		who = d.columns[at]
 	}
-	if who == nil {
+	// All rows of a group belong to one person.
+	if who = cmp.Or(who, d.groupColumn()); who == nil {
 		return
 	}
 	for _, p := range d.columns {

@@ -27,7 +27,8 @@ type profile struct {
 	sampler      *sampler
 	sample       []string // the value in each sampled row; empty if missing
 	numberCounts parse.NumberCounts
-	dates        dateOrders
+	orders       dateOrders
+	durations    durationRange
 	candidates   []candidate // the column kinds that the values might have
 
 	checks   validate.Column
@@ -50,6 +51,7 @@ type profile struct {
 	runs           int     // number of values equal to the previous value
 	previous       string  // the previous value
 	long           bool    // whether a value exceeds maxCategoryBytes
+	longValues     int     // number of such values
 	clock          bool    // whether a value is a time of day without a date
 	bare           bool    // whether all numbers have only digits and a decimal point
 	last           float64 // the previous number
@@ -67,21 +69,25 @@ type profile struct {
 	rounded                  bool   // whether a JSON number may have lost digits
 	unusable                 string // why the column cannot be read; empty if it can
 
-	column   schemas.Column  // the inferred column definition
-	note     string          // a note for the user to review
-	ignored  string          // why the column is ignored; empty if it is not
-	optional bool            // whether the column is ignored but the user may include it
-	oneDay   bool            // whether the column is the constant date of a daily export
-	personal string          // the kind of personal data in the column, if any
-	private  map[string]bool // values that occur for only one person
+	column    schemas.Column  // the inferred column definition
+	note      string          // a note for the user to review
+	ignored   string          // why the column is ignored; empty if it is not
+	optional  bool            // whether the column is ignored but the user may include it
+	suggested bool            // whether the column is ignored, and only the user may include it
+	oneDay    bool            // whether the column is the constant date of a daily export
+	personal  string          // the kind of personal data in the column, if any
+	private   map[string]bool // values that occur for only one person
 	// withheld is true if values were omitted from the categories because they look personal.
 	withheld   bool
 	namesNodes bool // whether the column says which node each row belongs to
-	owner      bool // whether the caller named this column as the owner column
+	role
 
-	// These fields are used only when one schema is inferred from the files of several nodes.
-	// `recorded` holds all of the column's values in one file. `row` points to the index of the
-	// current row.
+	// measured holds the value of a derived column in each sampled row. Durations are in seconds.
+	measured []float64
+	instants []float64 // cache for drafter.instants
+
+	// `recorded` holds the column's values if drafter.keepsValues is true. `row` points to the index
+	// of the current row.
 	recorded *valueLog
 	row      *int
 	// These fields are set only in a profile that combines several files. If the column holds
@@ -148,6 +154,7 @@ func (p *profile) observe(text string) error {
 	p.countCharacters(text)
 	p.countWord(text)
 	p.addToSample(text)
+	p.durations.add(text)
 	for i := range p.candidates {
 		if t := &p.candidates[i]; !t.rejected {
 			p.try(t, text)
@@ -172,7 +179,9 @@ func (p *profile) countNonNumber(text string) {
 // countCharacters updates the character statistics with a value.
 func (p *profile) countCharacters(text string) {
 	p.blanks += strings.Count(text, " ")
-	p.long = p.long || len(text) > maxCategoryBytes
+	if len(text) > maxCategoryBytes {
+		p.long, p.longValues = true, p.longValues+1
+	}
 	if strings.ContainsFunc(text, unicode.IsDigit) {
 		p.digits++
 	}
@@ -199,8 +208,8 @@ func (p *profile) countWord(text string) {
 		p.words[strings.Clone(text)], p.unique = n+1, false
 		return
 	}
-	if p.bytesLeft -= len(text) + wordOverhead; p.bytesLeft < 0 || p.long ||
-		len(p.words) == schemas.MaxNames {
+	if p.bytesLeft -= len(text) + wordOverhead; p.bytesLeft < 0 ||
+		p.longValues > fewIDs+p.values/valuesPerNonNumber || len(p.words) == schemas.MaxNames {
 		p.words = nil
 		return
 	}
@@ -216,7 +225,7 @@ func (p *profile) try(t *candidate, text string) {
 	if c.Kind == schemas.Numeric {
 		p.numberCounts.Add(text)
 	} else if c.Kind == schemas.Time && (err != nil || p.probe.DateOrder() != "") {
-		p.dates.add(text)
+		p.orders.add(text)
 	}
 	switch {
 	case err != nil && p.probe.IsAmbiguous(text, err):

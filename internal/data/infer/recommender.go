@@ -25,7 +25,8 @@ const (
 // repeats reports whether the column could identify customers or items: it has many distinct
 // strings or integers, and they recur.
 func (p *profile) repeats() bool {
-	if p.namesNodes || p.column.Kind == "" && p.personal == "" || p.lists || p.booleans ||
+	if p.namesNodes || p.excluded && !p.owner || p.long && p.column.Kind == schemas.Text ||
+		p.column.Kind == "" && p.personal == "" || p.lists || p.booleans ||
 		p.rounded || p.column.Kind == schemas.Time || p.header.Measure || p.header.Reference ||
 		p.header.Time || p.fits(schemas.Numeric) && !p.whole {
 		return false
@@ -101,8 +102,8 @@ func (d *drafter) customerColumn(item *profile) *profile {
 			others = append(others, p)
 		}
 	}
-	if i := slices.IndexFunc(found, func(p *profile) bool { return p.header.ID }); i >= 0 {
-		return found[i]
+	if len(found) > 1 {
+		return d.likeliestCustomer(found)
 	}
 	if len(found) == 0 && len(others) == 1 && len(d.columns) <= narrowLog {
 		found = others

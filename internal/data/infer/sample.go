@@ -3,6 +3,7 @@ package infer
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
@@ -67,6 +68,9 @@ func (p *profile) resize(rows int) {
 
 // sampled returns the sampled values parsed as the given kind. Missing and invalid values are NaN.
 func (p *profile) sampled(kind schemas.Kind) []float64 {
+	if kind == schemas.Numeric && p.measured != nil {
+		return slices.Clone(p.measured)
+	}
 	numbers, s := make([]float64, len(p.sample)), p.candidate(kind).schema
 	for i, text := range p.sample {
 		if p.probe.Read(s, text, numbers[i:i+1]) != nil {

@@ -39,8 +39,8 @@ func (d *drafter) settings() (readers.CSV, bool) {
 		if !p.candidate(schemas.Numeric).rejected {
 			numbers.Merge(p.numberCounts)
 		} else if !p.candidate(schemas.Time).rejected {
-			dates.dayFirst += p.dates.dayFirst
-			dates.monthFirst += p.dates.monthFirst
+			dates.dayFirst += p.orders.dayFirst
+			dates.monthFirst += p.orders.monthFirst
 		}
 	}
 	how := d.how

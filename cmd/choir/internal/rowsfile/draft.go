@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -26,11 +25,11 @@ type Drafted struct {
 	Read dialects.Options // format options, as under "read" in job and experiment files
 }
 
-// Draft infers a schema from a data file and prints any warnings.
-func Draft(
-	t *cli.Terminal, path, format string, flags *Flags, want infer.DraftOptions,
-) (*Drafted, error) {
-	found, how, err := flags.ReadOptions(format)
+// Draft infers a schema from the data file from.File. It prints any warnings, and explains its
+// choices.
+func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
+	path, flags := from.File, from.Flags
+	found, how, err := flags.ReadOptions(from.Format)
 	if err != nil {
 		return nil, err
 	}
@@ -39,17 +38,31 @@ func Draft(
 		return nil, err
 	}
 	defer file.Close()
-	d, err := infer.FromFile(found, file, filepath.Base(path), how, want)
+	d, err := infer.FromOneFile(found, infer.File{Name: filepath.Base(path), Reader: file, How: how},
+		from.inferOptions())
 	if err != nil {
 		return nil, WithHint(err)
 	}
 	printWarnings(t, d)
 	noteLanguages(d, found, file, d.How)
-	if needed := readFlags(d.How); needed != readFlags(how) {
+	explainChoices(t, d, from.DraftFlags, guessedPositive(how, d.How))
+	explainMissingKey(t, d)
+	if d.Schema.Gathers() {
+		explainOwner(t, d, from.Owner)
+	}
+	if needed := readFlags(d.How); needed != readFlags(how) && needed != "" {
 		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)
 	}
 	text, err := draftText(d, filepath.Base(path))
-	return &Drafted{d, text, flags.withDetected(format, d.How)}, err
+	return &Drafted{d, text, flags.withDetected(from.Format, d.How)}, err
+}
+
+// guessedPositive returns the label value that a draft took for true without being told, or "".
+func guessedPositive(given, detected readers.CSV) string {
+	if given.Positive != "" {
+		return ""
+	}
+	return detected.Positive
 }
 
 func printWarnings(t *cli.Terminal, d *infer.Draft) {
@@ -118,6 +131,10 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	w.line("name: ", s.Name, shownAs)
 	w.line("unit: ", s.Unit, "what one row represents, such as a visit")
 	w.line("label: ", s.Label, otherLabels(d.Labels))
+	if s.LabelDelay != "" {
+		w.line("labelDelay: ", s.LabelDelay, "a label counts once it is reported this long after the "+
+			"row's time")
+	}
 	if s.Grow {
 		w.line("grow: ", true, "accept new categories and wider ranges on import; the new values stay "+
 			"on the node")
@@ -131,7 +148,8 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	for _, c := range d.Ignored {
 		why := c.Why
 		if c.As != nil {
-			why += "; to use it as an input, declare it as " + w.flow(withoutDerived(*c.As))
+			why += "; to use it as an input, name it in --keep or declare it as " +
+				w.flow(withoutDerived(*c.As))
 		}
 		w.line("  - ", c.Name, why)
 	}
@@ -159,16 +177,22 @@ func (w *draftWriter) suggestIdentity(d *infer.Draft) {
 			" is unique for each row and stays the same in all exports:")
 	}
 	for _, name := range d.Key {
-		if slices.Contains(d.Schema.Ignore, name) {
-			w.line("  # - ", schemas.Column{Name: name, Key: true}, "")
-		} else {
+		switch k := schemas.ColumnIndex(d.Schema, name); {
+		case k < 0:
+			w.line("  # - ", schemas.Column{Name: name, Key: true, Inherit: infer.Inherits(d, name)}, "")
+		case d.Schema.Columns[k].Group:
+			c := withoutDerived(d.Schema.Columns[k])
+			c.Key = true
+			w.line("  ", nil, "change the group column to "+w.flow(c))
+		default:
 			w.line("  ", nil, "add key: true to the column "+w.flow(name))
 		}
 	}
 	if d.Owner != "" {
 		w.line("", nil, "to be able to show or erase a customer's rows, uncomment the next line and "+
 			"remove its column from ignore:")
-		w.line("  # - ", schemas.Column{Name: d.Owner, Owner: true}, "")
+		w.line("  # - ", schemas.Column{Name: d.Owner, Owner: true,
+			Inherit: infer.Inherits(d, d.Owner)}, "")
 	}
 }
 

@@ -27,7 +27,7 @@ func TestAdvisedEncoderReadsTheLanguage(t *testing.T) {
 		}
 		var warned strings.Builder
 		stderr, label := &cli.Terminal{Err: &warned}, infer.DraftOptions{Label: "topic"}
-		d, err := Draft(stderr, path, "", &Flags{}, label)
+		d, err := Draft(stderr, SchemaSource{File: path, Flags: &Flags{}, Draft: label})
 		if err != nil {
 			t.Fatal(err)
 		}

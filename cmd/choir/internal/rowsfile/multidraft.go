@@ -35,10 +35,7 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 		return nil, err
 	}
 	c, names := &SharedDraft{Shops: slices.Clone(shops)}, fileNames(shops)
-	options := infer.JointOptions{DraftOptions: from.Draft, Owner: from.Owner}
-	if from.Owner == NoOwner {
-		options.Owner, options.NoOwner = "", true
-	}
+	options := from.inferOptions()
 	if from.Schema != "" {
 		if options.Schema, c.Text, err = from.readUserSchema(); err != nil {
 			return nil, err
@@ -83,7 +80,8 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 	if err := setEncoder(t, d.Schema, encoder); err != nil {
 		return nil, err
 	}
-	explainKeyAndZone(t, d)
+	explainChoices(t, d, from.DraftFlags, guessedPositive(how, joint.Settings[0]))
+	explainKeyAndZone(t, d, from.Key != nil)
 	explainOwner(t, d, from.Owner)
 	printIgnored(t, d)
 	c.Text, err = draftText(d, names...)
@@ -120,14 +118,20 @@ func fileNames(shops []shopsfile.Shop) (names []string) {
 
 // explainKeyAndZone prints notes about a draft's key, text columns and time zone. It also adds the
 // note about the key to the draft's comments.
-func explainKeyAndZone(t *cli.Terminal, d *infer.Draft) {
-	if keys := schemas.NewKeys(d.Schema); keys == nil {
+func explainKeyAndZone(t *cli.Terminal, d *infer.Draft, keyGiven bool) {
+	switch keys := schemas.NewKeys(d.Schema); {
+	case keys == nil && (keyGiven || d.Schema.LabelDelay != ""):
+		explainMissingKey(t, d)
+	case keys == nil:
 		fmt.Fprintln(t.Err, "note: the schema has no key, because no column reliably identifies a row "+
-			"(row numbers do not). Later exports must not overlap unless you add a key to the schema; see "+
-			"docs/how-to/keys.md")
-	} else {
+			"(row numbers do not). Later exports must not overlap unless you choose a key with --key; "+
+			"see docs/how-to/keys.md")
+	default:
 		const note = "a later row with the same key replaces the stored one, so exports may overlap"
-		fmt.Fprintf(t.Err, "note: the key is %s: %s\n", strings.Join(keys.Columns(), " and "), note)
+		if !keyGiven {
+			fmt.Fprintf(t.Err, "note: the key is %s: %s; change it with --key\n",
+				strings.Join(keys.Columns(), " and "), note)
+		}
 		first := keys.Columns()[0]
 		d.Notes[first] = strings.TrimSuffix(note+"; "+d.Notes[first], "; ")
 	}
@@ -145,17 +149,8 @@ func explainKeyAndZone(t *cli.Terminal, d *infer.Draft) {
 
 // printIgnored prints the columns that the drafted schema ignores.
 func printIgnored(t *cli.Terminal, d *infer.Draft) {
-	const maxShown = 8
-	var names []string
-	for _, c := range d.Ignored[:min(len(d.Ignored), maxShown)] {
-		names = append(names, fmt.Sprintf("%.40q", c.Name))
-	}
-	if more := len(d.Ignored) - maxShown; more > 0 {
-		names = append(names, fmt.Sprint(more, " more"))
-	}
-	if names != nil {
+	if len(d.Schema.Ignore) > 0 {
 		fmt.Fprintf(t.Err, "note: ignored columns: %s; see %s for the reasons\n",
-			strings.Join(names, ", "),
-			shopsfile.Schema)
+			firstNames(d.Schema.Ignore), shopsfile.Schema)
 	}
 }

@@ -104,7 +104,7 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 	if from.Schema != "" {
 		return o.copySchema(from)
 	}
-	d, err := Draft(t, from.File, from.Format, from.Flags, from.Draft)
+	d, err := Draft(t, from)
 	if err != nil {
 		return dialects.Options{}, err
 	}
@@ -160,7 +160,7 @@ func (from SchemaSource) readUserSchema() (*schemas.Schema, []byte, error) {
 		return nil, nil, usererr.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", label,
 			s.Label), "omit --label or --schema")
 	}
-	if err := from.checkOwner(s); err != nil {
+	if err := from.checkFlags(s); err != nil {
 		return nil, nil, err
 	}
 	text, err := os.ReadFile(from.Schema)

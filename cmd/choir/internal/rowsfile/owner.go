@@ -12,7 +12,7 @@ import (
 )
 
 // NoOwner is the value of --owner that asks for a schema without an owner column.
-const NoOwner = "none"
+const NoOwner = infer.None
 
 // ownerNames returns the names of a schema's owner columns.
 func ownerNames(s *schemas.Schema) (names []string) {
@@ -54,6 +54,8 @@ func explainOwner(t *cli.Terminal, d *infer.Draft, flag string) {
 	owner, choice := owners[0], ""
 	if flag == "" && !d.Schema.Gathers() {
 		choice = "; choose another with --owner COLUMN, or none with --owner none"
+	} else if flag == "" {
+		choice = "; it also defines each customer's history; choose another with --owner COLUMN"
 	}
 	fmt.Fprintf(t.Err, "note: the owner column is %s: %s%s\n", owner, note, choice)
 	d.Notes[owner] = strings.TrimSuffix(note+"; "+d.Notes[owner], "; ")

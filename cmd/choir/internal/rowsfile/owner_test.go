@@ -15,7 +15,7 @@ func TestOwnerOfAChain(t *testing.T) {
 	// Each customer's three rows cover all label values, so the id does not predict the label.
 	customers := with("customer_id", recurring("C%d"))
 	two := with("account,user_id", recurring("A%[1]d,U%[1]d"))
-	unknown := with("card_ref,town", func(i int) string {
+	unknown := with("loyalty_tag,town", func(i int) string {
 		if i < 3 {
 			return "K1000,Kettlewell"
 		}
@@ -50,7 +50,7 @@ func TestOwnerOfAChain(t *testing.T) {
 		"none": {flag: NoOwner, files: []string{customers},
 			has: "# - {name: customer_id, owner: true}"},
 		"not recognised": {files: []string{unknown}, has: "Kettlewell", warned: "--owner COLUMN"},
-		"named": {flag: "Card Ref", files: []string{unknown, unknown}, owner: "card_ref",
+		"named": {flag: "Loyalty Tag", files: []string{unknown, unknown}, owner: "loyalty_tag",
 			not: "Kettlewell"},
 		"an input": {files: []string{input},
 			warned: "is used as a model input; to use it only as the customer id"},

@@ -29,7 +29,7 @@ type Flags struct {
 	Dates        string `help:"Order of day and month in dates such as 03/04/2026: day-first or month-first. Required unless a date near the start of the file is unambiguous." placeholder:"ORDER"`
 	Zone         string `help:"Time zone for dates that have none, such as Asia/Shanghai or +08:00. Default: the zone of the table or schema, otherwise UTC." placeholder:"ZONE"`
 	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field is always a missing value." placeholder:"WORDS"`
-	Positive     string `help:"The label value that means true, for a boolean label. For example, pass ja for the values ja and nein, or 2 for the values 1 and 2." placeholder:"WORD"`
+	Positive     string `help:"The label value that means true, for a boolean label. For example, pass ja for the values ja and nein, or 2 for the values 1 and 2. When a schema is drafted, this may be several of the label's values, separated by commas." placeholder:"WORD"`
 	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME"`
 	Sheet        string `help:"The sheet to read from an .xlsx file. Required if several sheets contain data." placeholder:"NAME"`
 	SkipBad      int    `help:"Skip up to N bad rows. If there are more, the command fails." placeholder:"N"`

@@ -31,7 +31,7 @@ const (
 
 	items = `item product prod sku article asin isbn ean upc gtin barcode lineitem goods movie
 		book song track game dish artikel produkt produit producto produto prodotto articolo
-		商品 产品 物品 货品 菜品`
+		商品 宝贝 产品 物品 货品 菜品`
 	descriptions = `description desc title bezeichnung 标题 描述`
 
 	classes = `type kind category cat class subclass group segment status mode method

@@ -42,6 +42,9 @@ func (schemaCommand) Help() string {
 	return `--draft reads a file in the same way as choir data import, with the same flags, and prints a schema
 that fits its rows. Comments in the draft mark the choices that you need to make.
 
+Flags such as --time, --group and --ignore override those choices. The key and the owner column are
+only suggested, unless you name them with --key and --owner.
+
 FILE sets the schema of the table that it names, creating the table if necessary. --table overrides
 that name. Once a table has rows, a new schema may only add categories, ids, optional columns, a key
 or an owner column, and widen ranges. A table with grow: true keeps the values that the new schema
@@ -62,6 +65,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case c.Encoder != "" && (c.Draft == "" || rowsfile.IsImageFolder(c.Draft)):
 		return usererr.Usage("--encoder requires --draft with a file that has text columns",
 			"in an existing schema file, add encoder: NAME to the text column")
+	case c.Given() && rowsfile.IsImageFolder(c.Draft):
+		return usererr.Usage("a directory of images has no columns, so only --label applies to it", "")
 	case rowsfile.IsImageFolder(c.Draft):
 		text, err := rowsfile.DraftFolder(c.Draft, cmp.Or(c.Label, "class"))
 		if err == nil {
@@ -69,8 +74,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		}
 		return err
 	case c.Draft != "":
-		d, err := rowsfile.Draft(t, c.Draft, c.Format, &c.Flags,
-			infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy})
+		d, err := rowsfile.Draft(t, rowsfile.SchemaSource{File: c.Draft, Format: c.Format,
+			Flags: &c.Flags, DraftFlags: c.DraftFlags,
+			Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy}})
 		if err == nil {
 			err = d.SetEncoder(t, c.Encoder, c.Draft)
 		}
@@ -78,7 +84,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			_, err = t.Out.Write(d.Text)
 		}
 		return err
-	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Flags != rowsfile.Flags{Zone: c.Zone}:
+	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Given() ||
+		c.Flags != rowsfile.Flags{Zone: c.Zone}:
 		return usererr.Usage("flags that describe a data file, such as --format and --label, "+
 			"require --draft", "")
 	}
@@ -122,6 +129,10 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	fmt.Fprintf(t.Out, "schema %s: %sthe label is %s; digest %x\n", names.Display(schema.Name),
 		unit, schema.Label, schema.Digest())
+	if schema.LabelDelay != "" {
+		fmt.Fprintf(t.Out, "labelDelay: %s; a label counts once it is reported this long after the "+
+			"row's time\n", schema.LabelDelay)
+	}
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+
 			"imported")

@@ -1,0 +1,139 @@
+package rowsfile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/schemas"
+)
+
+// explainer says what a draft has chosen. It adds a comment to the schema for each choice, and
+// prints a note unless a flag made that choice.
+type explainer struct {
+	t     *cli.Terminal
+	d     *infer.Draft
+	flags DraftFlags
+}
+
+// explainChoices explains a draft's label, time column and groups. `guessed` is the label value
+// that the draft took for true, or "" if it did not have to guess.
+func explainChoices(t *cli.Terminal, d *infer.Draft, flags DraftFlags, guessed string) {
+	e := explainer{t, d, flags}
+	e.label(guessed)
+	e.dates()
+	e.groups()
+}
+
+func (e explainer) note(format string, args ...any) {
+	fmt.Fprintf(e.t.Err, "note: "+format+"\n", args...)
+}
+
+// comment puts text before the column's other comments.
+func (e explainer) comment(column, text string) {
+	e.d.Notes[column] = strings.TrimSuffix(text+"; "+e.d.Notes[column], "; ")
+}
+
+func (e explainer) label(guessed string) {
+	s := e.d.Schema
+	switch c := s.Columns[schemas.LabelIndex(s)]; {
+	case guessed != "":
+		e.comment(c.Name, "true for the value "+schemas.Quoted(guessed))
+		e.note("the model predicts whether %s is %s; choose the other value with --positive", c.Name,
+			schemas.Quoted(guessed))
+	case c.OneOf != nil:
+		e.comment(c.Name, "true for these values, and false for any other")
+	case c.Filled:
+		e.comment(c.Name, "true if the cell has a value")
+		if s.LabelDelay == "" {
+			e.note("recent rows count as false even if %s is filled later; to wait for their outcome, "+
+				"pass a delay such as --label-delay 30d (it needs a date column)", c.Name)
+		}
+	case c.Duration != "":
+		e.note("the model predicts %s as %s", c.Name, schemas.Derivation(&c))
+	}
+}
+
+// dates explains the time column if the file has several dates.
+func (e explainer) dates() {
+	var when string
+	var later []string
+	for _, c := range e.d.Schema.Columns {
+		if c.Since != "" && c.Name != e.d.Schema.Label {
+			when = c.Since
+		}
+	}
+	for _, c := range e.d.Ignored {
+		if c.As != nil && c.As.Since != "" {
+			when, later = c.As.Since, append(later, c.Name)
+		}
+	}
+	if when == "" {
+		return
+	}
+	e.comment(when, "when the prediction is made; other dates are measured from it")
+	if e.flags.Time == "" && e.flags.Since == "" {
+		e.note("the time column is %s; choose another with --time", when)
+	}
+	if later != nil {
+		e.note("later dates are ignored: %s; if one is known at %s, use it with --keep COLUMN",
+			firstNames(later), when)
+	}
+}
+
+func (e explainer) groups() {
+	s := e.d.Schema
+	k := schemas.GroupIndex(s)
+	if k < 0 {
+		return
+	}
+	group := s.Columns[k].Name
+	e.comment(group, "rows with the same value share their split")
+	if e.flags.Group == "" {
+		e.note("rows with the same %s stay together in training or validation; change this with "+
+			"--group COLUMN or --group none", group)
+	}
+	var inherited []string
+	for _, c := range s.Columns {
+		if c.Inherit {
+			inherited = append(inherited, c.Name)
+		}
+	}
+	if inherited != nil && e.flags.Inherit == nil {
+		e.note("later rows of a group inherit %s from its first row; change this with --inherit COLUMN "+
+			"or --inherit none", firstNames(inherited))
+	}
+}
+
+// explainMissingKey warns if a schema with a label delay has no key. A later export could then not
+// update the outcome of a stored row.
+func explainMissingKey(t *cli.Terminal, d *infer.Draft) {
+	if d.Schema.LabelDelay == "" || d.Schema.Keyed() {
+		return
+	}
+	var flags []string
+	for _, name := range d.Key {
+		flags = append(flags, dialects.FlagText("key", name))
+	}
+	if flags == nil {
+		flags = []string{"--key COLUMN"}
+	}
+	fmt.Fprintf(t.Err, "warning: without a key, a later export cannot update the outcome of a stored "+
+		"row, which a label delay relies on; pass %s\n", strings.Join(flags, " "))
+}
+
+// firstNames quotes the first few names, and says how many more there are.
+func firstNames(all []string) string {
+	const maxShown = 8
+	names := slices.Clone(all[:min(len(all), maxShown)])
+	for i, name := range names {
+		names[i] = fmt.Sprintf("%.40q", name)
+	}
+	if more := len(all) - maxShown; more > 0 {
+		names = append(names, fmt.Sprint(more, " more"))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,77 @@
+package infer
+
+import (
+	"math"
+	"regexp"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// durationNames matches the names of columns that hold a length of time rather than a time of day.
+var durationNames = regexp.MustCompile(`(?i)duration|took|taken|elapsed|wait|delay|interval|spent|` +
+	`(lead|handling|response|resolution|processing|transit).?time|time.?to|dauer|时长|耗时|用时`)
+
+// durationRange tracks whether all values of a column are durations such as 26:48:40.
+type durationRange struct {
+	rejected  bool
+	low, high float64 // in seconds; the range includes 0
+}
+
+func (r *durationRange) add(text string) {
+	if r.rejected || schemas.IsMissingWord(text) {
+		return
+	}
+	d, ok := schemas.ParseDuration(text)
+	r.rejected, r.low, r.high = !ok, min(r.low, d.Seconds()), max(r.high, d.Seconds())
+}
+
+// isDurations reports whether the column holds durations. If all values could also be times of day,
+// the column's name decides.
+func (p *profile) isDurations() bool {
+	return !p.durations.rejected && p.values > p.nullWords &&
+		(!p.fits(schemas.Time) || p.header.Measure || durationNames.MatchString(p.name))
+}
+
+// asDuration makes a column of durations numeric. It returns the sampled durations in seconds, in
+// increasing order, together with the ends of the column's range.
+func (p *profile) asDuration() []float64 {
+	p.measured = make([]float64, len(p.sample))
+	for i, text := range p.sample {
+		p.measured[i] = math.NaN()
+		if d, ok := schemas.ParseDuration(text); ok {
+			p.measured[i] = d.Seconds()
+		}
+	}
+	seconds := sortedNumbers(append(slices.Clip(p.measured), p.durations.low, p.durations.high))
+	p.asElapsed(seconds)
+	return seconds
+}
+
+// asElapsed makes the column numeric, with a unit and a range for the given sorted seconds. The
+// unit is the largest one of which a typical value has at least two.
+func (p *profile) asElapsed(seconds []float64) {
+	var sizes []float64
+	for _, x := range seconds {
+		if x != 0 {
+			sizes = append(sizes, math.Abs(x))
+		}
+	}
+	slices.Sort(sizes)
+	p.column = schemas.Column{Name: p.name, Kind: schemas.Numeric, Duration: "days"}
+	if slices.ContainsFunc(sizes, func(x float64) bool { return math.Mod(x, secondsPerDay) != 0 }) {
+		p.column.Duration = "seconds"
+		for _, unit := range []string{"minutes", "hours", "days"} {
+			if median(sizes) >= 2*schemas.DurationUnit(unit).Seconds() {
+				p.column.Duration = unit
+			}
+		}
+	}
+	p.setElapsedRange(seconds[0], seconds[len(seconds)-1])
+}
+
+func (p *profile) setElapsedRange(low, high float64) {
+	unit := schemas.DurationUnit(p.column.Duration).Seconds()
+	p.column.Min, p.column.Max = schemas.PaddedRange(min(math.Floor(low/unit), 0),
+		max(math.Ceil(high/unit), 0))
+}
