@@ -41,6 +41,7 @@ var lifeOperations = []lifeOperation{
 	{"export again", 2, (*life).exportAgain},
 	{"post rows", 2, (*life).postRows},
 	{"fill another table", 1, (*life).fillAnotherTable},
+	{"wait for outcomes", 1, (*life).waitForOutcomes},
 	{"erase a customer", 2, (*life).eraseCustomer},
 	{"order an erasure", 1, (*life).orderErasure},
 	{"let rows expire", 1, (*life).letRowsExpire},

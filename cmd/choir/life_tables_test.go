@@ -92,6 +92,45 @@ func (l *life) fillAnotherTable() bool {
 	return true
 }
 
+// waitForOutcomes lets the labels of a temporary table mature, first by a later export and then by
+// the owner's declaration.
+func (l *life) waitForOutcomes() bool {
+	s := pick(l, l.shops...)
+	path := l.write("returns.yaml", `{name: returns, unit: line, label: returned, labelDelay: 30d,
+  columns: [{name: id, key: true}, {name: order, group: true}, {name: at, kind: time},
+  {name: total, kind: numeric, max: 9}, {name: returned, kind: boolean}]}`)
+	l.tell("   at %s", s.name)
+	if s.node == nil {
+		l.choir("data schema --config ./%s.yaml %s", s.name, path)
+	} else {
+		schema, err := rowsfile.ReadTableSchema(path)
+		l.must(err)
+		_, err = s.node.Tables().SetSchema("", schema)
+		l.must(err)
+	}
+	ago := func(days int) string { return time.Now().UTC().AddDate(0, 0, -days).Format(time.DateOnly) }
+	text := fmt.Sprintf("id,order,at,total,returned\n1,a,%s,1,no\n", ago(50))
+	first := l.importFile(s, "returns", store.Train, text+fmt.Sprintf("2,b,%s,1,no\n", ago(49)))
+	second := l.importFile(s, "returns", store.Train, text+fmt.Sprintf("3,c,%s,1,\n", ago(1)))
+	var declared struct{ Matured int }
+	if s.node == nil {
+		l.must(json.Unmarshal([]byte(l.choir("data complete --config ./%s.yaml --table returns "+
+			"--until %s -o json", s.name, ago(1))), &declared))
+		l.choir("data drop --config ./%s.yaml returns --yes", s.name)
+	} else {
+		table, err := s.node.Tables().Find("returns")
+		l.must(err)
+		declared.Matured, err = table.Complete(l.t.Context(), time.Now())
+		l.must(err)
+		_, err = s.node.Tables().Drop("returns")
+		l.must(err)
+	}
+	if first.Waiting != 2 || second.Matured != 1 || second.Waiting != 2 || declared.Matured != 1 {
+		l.failf(rulePrinted, "%s imports %+v and %+v, and declares %+v", s.name, first, second, declared)
+	}
+	return true
+}
+
 // owned runs data show or data erase for a customer, and returns the number of rows that the
 // command reports.
 func (l *life) owned(s *lifeShop, command string, customer int64) (rows int) {

@@ -44,7 +44,8 @@ func contents(t *testing.T, s *Store) string {
 	var b strings.Builder
 	for _, i := range s.List() {
 		i.ID = ""
-		fmt.Fprintf(&b, "%+v\n", i)
+		// The digests of released stores were computed without this field.
+		fmt.Fprintln(&b, strings.Replace(fmt.Sprintf("%+v", i), " Waiting:0", "", 1))
 	}
 	for _, part := range Parts() {
 		rows, err := s.Rows(part)

@@ -194,7 +194,8 @@ func TestEarlyFeedbackWaitsUntilItIsRepeated(t *testing.T) {
 		report := func(day, order int, label float64) (Taken, error) {
 			r.now = r.day(day)
 			row := schemas.Row{float64(order), float64(r.start.Unix()), 1, label}
-			return r.s.AddOutcomes([]Outcome{{ID: fmt.Sprint(order), Rows: []schemas.Row{row}}}, false, r.now)
+			outcome := Outcome{ID: fmt.Sprint(order), Rows: []schemas.Row{row}}
+			return r.s.AddOutcomes([]Outcome{outcome}, false, r.now)
 		}
 		want := func(day, order int, label float64, waiting, matured, stored int) {
 			t.Helper()

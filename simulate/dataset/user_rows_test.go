@@ -53,3 +53,28 @@ func TestRowsAreReadAsSettingsSay(t *testing.T) {
 		t.Errorf("a bad row: %v", err)
 	}
 }
+
+func TestImmatureRowsAreLeftOut(t *testing.T) {
+	text := "at,store,x,y\n"
+	for i := range 90 {
+		text += fmt.Sprintf("2020-01-%02d,s%d,%d,%d\n", 1+i%30, i%30%2, i%30%2, i/30%2)
+	}
+	dir := fixture.Files(t, map[string]string{"v.csv": text, "v.json": `{"name":"v","unit":"row",
+		"label":"y","labelDelay":"10d","ignore":["store"],"columns":[{"name":"at","kind":"time"},
+		{"name":"x","kind":"numeric","max":1},{"name":"y","kind":"boolean"}]}`})
+	var told string
+	l := &Loader{Doubtful: func(_ string, s validate.Skipped) { told += fmt.Sprint(s.Warnings) }}
+	d, err := l.Load(DataSettings{Path: dir + "/v.csv", Schema: dir + "/v.json", By: "store"}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := len(d.TrainRows) + len(d.ValidationRows) + len(d.TestRows); n != 60 ||
+		!strings.Contains(told, "left out 30 rows") {
+		t.Errorf("%d rows; told %q", n, told)
+	}
+	for i, row := range d.TrainRows {
+		if d.Columns["store"][i] != int32(row[1]) {
+			t.Fatalf("row %v has owner %d", row, d.Columns["store"][i])
+		}
+	}
+}
