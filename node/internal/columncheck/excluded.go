@@ -16,6 +16,7 @@ type exclusionCounter struct {
 	terms      *schemas.Terms
 	mismatches []columnMismatch
 	converted  schemas.Row
+	rows       int64
 }
 
 // columnMismatch is a column of the job's schema that the table lacks or defines differently.
@@ -24,6 +25,9 @@ type columnMismatch struct {
 	kind        schemas.Kind
 	required    bool // rows without a value in this column are excluded
 	table, into span
+	// unlisted counts the rows of each value that an open category column does not list. It is nil
+	// for other columns.
+	unlisted map[float64]int64
 }
 
 // span is the range of indexes that a column's values occupy in a row.
@@ -43,8 +47,12 @@ func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
 	for i, c := range job.Columns {
 		same := func(own schemas.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }
 		if !slices.ContainsFunc(table.Columns, same) {
-			l.mismatches = append(l.mismatches, columnMismatch{&l.Columns[i], c.Kind,
-				c.Required || c.Name == job.Label, spanOf(table, c.Name), spanOf(job, c.Name)})
+			d := columnMismatch{&l.Columns[i], c.Kind, c.Required || c.Name == job.Label,
+				spanOf(table, c.Name), spanOf(job, c.Name), nil}
+			if c.Open {
+				d.unlisted = map[float64]int64{}
+			}
+			l.mismatches = append(l.mismatches, d)
 		}
 	}
 	return l
@@ -56,6 +64,7 @@ func (l *exclusionCounter) add(row schemas.Row) {
 	if len(l.mismatches) == 0 {
 		return
 	}
+	l.rows++
 	kept := l.terms.Into(l.converted, row)
 	if !kept {
 		l.LeftOutRows++
@@ -67,8 +76,32 @@ func (l *exclusionCounter) add(row schemas.Row) {
 		case !kept && d.required && has == 0:
 			d.LeftOutRows++
 		case !kept:
+		case d.unlisted != nil && has < had:
+			d.unlisted[before[0]]++
 		case has < min(had, len(after)), d.kind == schemas.Numeric && has > 0 && before[0] != after[0]:
 			d.LeftOutValues++
+		}
+	}
+}
+
+// finish adds the unlisted values of open columns to the counts. Call it after the last row.
+//
+// A draft leaves out rare values on purpose, and marks their column as open. Such values are
+// therefore not counted, unless together they fill most rows. A value is rare if it is in fewer than
+// 30 rows or 1 % of the rows. In a small table, a tenth of the rows is enough.
+func (l *exclusionCounter) finish() {
+	frequent := max(5, min(30, l.rows/10), l.rows/100)
+	for _, d := range l.mismatches {
+		var rare int64
+		for _, n := range d.unlisted {
+			if n < frequent {
+				rare += n
+			} else {
+				d.LeftOutValues += n
+			}
+		}
+		if 2*rare > l.rows {
+			d.LeftOutValues += rare
 		}
 	}
 }
@@ -94,10 +127,12 @@ func CountExcluded(rows *store.Snapshot, job *schemas.Schema) (*review.ColumnCou
 	if len(l.mismatches) == 0 {
 		return &l.ColumnCounts, nil
 	}
-	return &l.ColumnCounts, rows.Scan(func(row schemas.Row, m *store.Meta) error {
+	err := rows.Scan(func(row schemas.Row, m *store.Meta) error {
 		if m.Part != store.Held {
 			l.add(row)
 		}
 		return nil
 	})
+	l.finish()
+	return &l.ColumnCounts, err
 }

@@ -93,6 +93,7 @@ func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Finding
 			f.Odd = append(f.Odd, schemafit.Outlier{Column: numbers[i].name, How: d.Message})
 		}
 	}
+	left.finish()
 	f.LeftOutRows = left.LeftOutRows
 	for i, c := range left.Columns {
 		if c.LeftOutRows+c.LeftOutValues > 0 {
