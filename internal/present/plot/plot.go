@@ -359,6 +359,7 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	if c.Days && xHigh-xLow < 2 {
 		xLow, xHigh = xLow-1, xHigh+1
 	}
+	isShare := yLow >= 0 && yHigh <= 1
 	if lacks := c.MinSpan - (yHigh - yLow); lacks > 0 {
 		yLow, yHigh = yLow-lacks/2, yHigh+lacks/2
 	}
@@ -367,7 +368,12 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	if len(c.Ticks.Labels) > 0 {
 		yLow = max(yLow-(yHigh-yLow)/4, min(yLow, 0))
 	}
-	return xLow, widen(xLow, xHigh, 1), yLow, widen(yLow, yHigh, 1e-3), true
+	yHigh = widen(yLow, yHigh, 1e-3)
+	// The values may be shares, such as an accuracy, so do not extend their axis beyond 1.
+	if isShare && yHigh > 1 {
+		yLow, yHigh = max(yLow-(yHigh-1), 0), 1
+	}
+	return xLow, widen(xLow, xHigh, 1), yLow, yHigh, true
 }
 
 // widen returns the upper end of an axis that covers [low, high]. It normally returns `high`

@@ -203,3 +203,12 @@ func TestCrowdedTicksKeepTheLastLabel(t *testing.T) {
 		t.Errorf("%d labels: %s", n, svg)
 	}
 }
+
+func TestAnAxisOfSharesEndsAtOne(t *testing.T) {
+	for _, y := range [][]float64{{.99, .995}, {1, 1}} {
+		c := Chart{Lines: []Line{{X: []float64{1, 2}, Y: y}}, MinSpan: 10 * (y[1] - y[0])}
+		if _, _, low, high, _ := c.extent(); high != 1 || low > .96 {
+			t.Errorf("the axis of %v is from %v to %v", y, low, high)
+		}
+	}
+}
