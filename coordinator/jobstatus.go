@@ -172,6 +172,7 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	out.ReleaseRecalled = out.Release > 0 && made.Recalled > 0
 	if ok && (j.State == state.JobFinished || j.Wakes > 0) {
 		out.Variants, out.ReleasedRound = variantStatuses(made), made.Round
+		out.Standing = s.Standing(made)
 	}
 	spec, terms := j.MustSpec(), j.Stated()
 	out.UpdatePending = j.Update != nil

@@ -49,7 +49,8 @@ func (c *Coordinator) update(
 		return nil, err
 	}
 	inheritDefaults(req, j.MustSpec())
-	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
+	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli(),
+		Backtest: c.backtestOf(req)}
 	if err := c.rounds.PrepareUpdate(ctx, j, cmd, req); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
 	}

@@ -45,6 +45,9 @@ func (c operatorsService) GetRelease(
 		c.evaluateCanary(ctx, rel)
 	}
 	s := c.replica.State()
+	if made, ok := s.Release(rel.GetModel(), rel.GetVersion()); err == nil && ok {
+		rel.Standing = s.Standing(made)
+	}
 	if err == nil && req.Fleet {
 		rel.Fleet = rollout.Groups(c.nodeStatuses(ctx, s, s.NodeNames(), []string{req.Model}), req.Model)
 	}

@@ -1,12 +1,14 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/memory"
@@ -56,7 +58,8 @@ func (c *Coordinator) submit(
 	if req.FitDuration && protocol.ExtendedAttempts.In(c.replica.State().Speaks()) {
 		req.Spec.LongestMs = uint64(rounds.MaxAttemptDuration.Milliseconds())
 	}
-	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
+	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli(),
+		Backtest: c.backtestOf(req)}
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}
@@ -100,7 +103,7 @@ func (c *Coordinator) checkJob(
 		err = start()
 	}
 	if err == nil {
-		err = state.CheckSpec(req.Spec)
+		err = cmp.Or(state.CheckSpec(req.Spec), job.CheckBacktest(req.Backtest))
 	}
 	if err == nil && !jobspec.IsQuery(req.Spec) {
 		err = c.rounds.CheckPublicSets(req.Spec, sets)

@@ -94,6 +94,8 @@ type Round struct {
 	// AgainstServed is true if the last of these models is the one that nodes currently serve.
 	Reviewed      []uint32 `json:",omitempty"`
 	AgainstServed bool     `json:",omitempty"`
+	// BaselineCounts is true if nodes add the counts for the baseline's metrics to their review.
+	BaselineCounts bool `json:",omitempty"`
 
 	// Time records how long the round took. It is nil before protocol version 4.
 	Time *tally.Round `json:",omitempty"`

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/job/updatecodec"
@@ -40,6 +41,9 @@ type Evaluation struct {
 	// Distance measures how far a variant's predictions are from those of the float32 model, in
 	// millionths, or is 0 if not measured. See gate.Distance.
 	Distance uint32 `json:",omitempty"`
+	// Baseline holds the metrics of a model that ignores its inputs, on the same rows. It is for
+	// information only.
+	Baseline baseline.Metrics `json:",omitzero"`
 }
 
 // counts converts e to a model.Evaluation, from which package task computes metrics.
@@ -109,7 +113,7 @@ func (t *transition) readEvaluation(
 	e = Evaluation{
 		Nodes: int64(s.Nodes), Examples: s.Examples, Correct: s.Correct, Loss: s.Loss,
 		Positives: s.Positives, Negatives: s.Negatives, Sums: s.Sums, MeanRatio: s.MeanRatioPpm,
-		Distance: s.DistancePpm,
+		Distance: s.DistancePpm, Baseline: baseline.MetricsOf(s.Baseline),
 	}
 	m := e.counts()
 	switch err := labelTask.Check(&m, limit); {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/tally"
 	"choir.example/internal/reasons"
@@ -110,6 +111,9 @@ type Job struct {
 	// PausedForProtection is true if the job's last pause was automatic. Such a pause happens when
 	// the job file is edited to require stronger privacy protection than the running job has.
 	PausedForProtection bool `json:",omitempty"`
+
+	// Backtest is a metric on later rows from the job file. It is for information only.
+	Backtest baseline.Backtest `json:",omitzero"`
 
 	// Shadow is a rounded copy of Model. Nodes train from this copy, because they can update it by
 	// downloading small patches.

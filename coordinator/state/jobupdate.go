@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
@@ -46,14 +47,17 @@ type Update struct {
 	// NeedsRegrouping is true if the new settings switch the job to secure aggregation, and an
 	// operator has yet to confirm the switch with choir job regroup.
 	NeedsRegrouping bool `json:",omitempty"`
+	// Backtest replaces Job.Backtest when the update takes effect.
+	Backtest baseline.Backtest `json:",omitzero"`
 }
 
 // UpdateOf returns the job update that a SubmitJob command requests. It sets only the fields
-// `Spec`, `Renews` and `Reshapes`. The other fields depend on the job's state.
+// `Spec`, `Renews`, `Reshapes` and `Backtest`. The other fields depend on the job's state.
 func UpdateOf(c *choirv1.SubmitJob) *Update {
 	// The error is ignored because a valid specification can always be encoded.
 	spec, _ := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec)
-	return &Update{Spec: spec, Renews: c.Renews, Reshapes: c.Reshapes}
+	return &Update{Spec: spec, Renews: c.Renews, Reshapes: c.Reshapes,
+		Backtest: baseline.BacktestOf(c.Backtest)}
 }
 
 // MustSpec decodes the update's specification, like [Job.MustSpec].
@@ -355,6 +359,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 		return err
 	}
 	j.parsed, j.Terms, j.Renews, j.Update = parseSpec(spec), u.Terms, u.Renews, nil
+	j.Backtest = u.Backtest
 	if spec.KeepModels != was.KeepModels {
 		j.Keep = t.modelsToKeep(spec)
 	}

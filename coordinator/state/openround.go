@@ -351,6 +351,9 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	if r.AgainstServed {
 		w.String("served")
 	}
+	if r.BaselineCounts {
+		w.String("baseline")
+	}
 	return sha256.Sum256(w.Buf)
 }
 

@@ -34,6 +34,7 @@ var recorded = map[string]string{
 	"testdata/v3-rosters.log":    "rosters",
 	"testdata/v4-query.log":      "query",
 	"testdata/v4-weights.log":    "weights",
+	"testdata/v5-standing.log":   "standing",
 }
 
 func TestAnOldLogReplays(t *testing.T) {

@@ -26,6 +26,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/review"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
@@ -202,6 +203,9 @@ type Release struct {
 	// Time is when a recurring job first released this model, in Unix milliseconds, or 0 if
 	// unknown.
 	Time int64 `json:",omitempty"`
+
+	// Backtest is the backtest that the job had when it made the release.
+	Backtest baseline.Backtest `json:",omitzero"`
 
 	// Personalise is true if each node should adapt this release to its own rows.
 	Personalise bool `json:",omitempty"`

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
@@ -40,6 +41,7 @@ var templateFuncs = template.FuncMap{
 	"relative": overview.RelativeTime,
 	"nextRun":  overview.NextRun,
 	"drift":    overview.DescribeDrift,
+	"standing": metricfmt.StandingOf,
 
 	"unnamed": func(all uint32, named []string) int { return max(int(all)-len(named), 0) },
 

@@ -40,6 +40,8 @@ type releaseBody struct {
 	Columns []metricValue
 	Rows    []variantRow
 	Basis   string // Basis describes the data on which the metrics were measured.
+	// Standing compares the release with its baseline.
+	Standing *choirv1.Standing
 	// Trial compares a canary with the previous release. It is nil unless this release is a canary.
 	Trial *canaryComparison
 	Fleet []*choirv1.UptakeGroup
@@ -92,7 +94,8 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		// release. This way, each release has only one URL.
 		return view{}, errNotFound
 	}
-	body := releaseBody{Release: rel, Columns: metricValues(rel.Task(), state.Evaluation{})}
+	body := releaseBody{Release: rel, Columns: metricValues(rel.Task(), state.Evaluation{}),
+		Standing: s.Standing(rel)}
 	for _, v := range rel.Variants {
 		body.Rows = append(body.Rows, variantRow{v, metricValues(rel.Task(), v.Evaluation)})
 	}

@@ -105,6 +105,13 @@ groups:
           summary: A model's live metrics have got worse
           description: Run choir status to see the model, the affected nodes and the fix. The alert is critical if the decline affects the whole fleet.
 
+      - alert: ChoirModelAtBaseline
+        expr: max by (severity) (choir_coordinator_concerns{kind="baseline"}) > 0
+        for: 15m
+        annotations:
+          summary: A model is not clearly better than its baseline, or was evaluated on too few rows
+          description: Run choir status to see the model, its baseline and the fix. Nodes still serve the model.
+
       - alert: ChoirColumnDrifts
         expr: max by (severity) (choir_coordinator_concerns{kind="drift"}) > 0
         for: 15m

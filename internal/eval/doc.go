@@ -45,6 +45,8 @@
 //     standard errors, depending on its kind (internal/eval/review).
 //   - Live metrics are compared with each node's median. A drop is significant at 4.5 standard
 //     errors for all nodes together, and at 5.5 for a single node (internal/eval/livequality).
+//   - A release raises an alert unless it leads its baseline by 3 standard errors, and by enough
+//     for [Chance.Beaten] (internal/eval/baseline).
 //
 // Two decisions use no significance test:
 //

@@ -16,7 +16,16 @@ type Backtest struct {
 	Value    float64 `yaml:"value"`    // the model's value of the metric
 	Baseline float64 `yaml:"baseline"` // the baseline's value on the same rows
 	Rows     int64   `yaml:"rows"`     // number of later rows
-	From     string  `yaml:"from"`     // date of the first of these rows, such as 2026-05-01
+	From     Date    `yaml:"from"`     // date of the first of these rows, such as 2026-05-01
+}
+
+// Date is a day such as 2026-05-01. Unlike a string, it needs no quotes in YAML.
+type Date string
+
+// UnmarshalText implements encoding.TextUnmarshaler. CheckBacktest validates the text.
+func (d *Date) UnmarshalText(text []byte) error {
+	*d = Date(text)
+	return nil
 }
 
 // maxBacktestValue is the largest metric that safely fits an int64 in millionths.
@@ -28,15 +37,11 @@ func (b Backtest) Message() (*choirv1.Backtest, error) {
 	if b == (Backtest{}) {
 		return nil, nil
 	}
-	m := &choirv1.Backtest{Metric: b.Metric, Rows: b.Rows, From: b.From}
+	m := &choirv1.Backtest{Metric: b.Metric, Rows: b.Rows, From: string(b.From)}
 	if err := CheckBacktest(m); err != nil {
 		return nil, err
 	}
-	switch size := math.Abs(b.Value) + math.Abs(b.Baseline); {
-	case math.IsNaN(size) || math.IsInf(size, 0):
-		return nil, setting.Errorf("backtest", " has the value %v and the baseline %v; expected "+
-			"finite numbers", b.Value, b.Baseline)
-	case size > maxBacktestValue:
+	if max(math.Abs(b.Value), math.Abs(b.Baseline)) > maxBacktestValue {
 		return nil, nil
 	}
 	m.Value, m.Baseline = int64(math.Round(b.Value*1e6)), int64(math.Round(b.Baseline*1e6))

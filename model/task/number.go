@@ -196,16 +196,27 @@ func rSquared(e *model.Evaluation) int64 {
 	if len(e.Sums) != numberSums || e.Examples == 0 {
 		return Unknown
 	}
-	mean := meanOf(e, sumLabels) / errorGrid
-	// The explicit conversion stops the compiler from using a fused multiply-add, which would round
-	// differently on some processors.
-	square := float64(mean * mean)
-	variance := meanOf(e, sumLabelSquares)/squareGrid - square
+	variance := labelVariance(e)
 	if variance <= 0 {
 		return Unknown
 	}
 	share := meanSquaredError(e) / variance
 	return int64(math.RoundToEven(max(1-share, -1e6) * 1e6))
+}
+
+// labelVariance returns the variance of the labels, in the evaluation's internal unit.
+func labelVariance(e *model.Evaluation) float64 {
+	mean := meanOf(e, sumLabels) / errorGrid
+	// The explicit conversion stops the compiler from using a fused multiply-add, which would round
+	// differently on some processors.
+	square := float64(mean * mean)
+	return meanOf(e, sumLabelSquares)/squareGrid - square
+}
+
+// LabelDeviation returns the standard deviation of the evaluated labels in millionths. It is the
+// RMSE of the best constant prediction.
+func (regressionTask) LabelDeviation(e *model.Evaluation) int64 {
+	return toLabelUnit(e, math.Sqrt(max(labelVariance(e), 0)))
 }
 
 // Score computes the regression metrics (see Figures) from the given outputs and labels.

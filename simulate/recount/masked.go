@@ -8,6 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
@@ -226,8 +227,12 @@ func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]
 	}
 	for _, payload := range payloads {
 		if p, err := fedavg.DecodePayload(payload); err == nil && len(p.Scalars) > 0 {
-			job.Review = review.LayoutOf(job.Schema,
-				len(p.Scalars)-job.Distances(len(r.Candidates)).Len())
+			n := len(p.Scalars) - job.Distances(len(r.Candidates)).Len()
+			job.Review = review.LayoutOf(job.Schema, n-baseline.Len(job.Schema))
+			job.BaselineCounts = job.Review.Models > 0
+			if !job.BaselineCounts {
+				job.Review = review.LayoutOf(job.Schema, n)
+			}
 		}
 	}
 	return job

@@ -30,6 +30,7 @@ type modelView struct {
 	// count for each reason.
 	unreported   reasonCounts
 	degradations []livequality.Degradation
+	liveWeight   float64 // see livequality.Assessment.Weight
 }
 
 // isUnmeasured reports whether the model has live metrics only for earlier releases, and none yet
@@ -59,6 +60,7 @@ func (a *assessor) models() (out []*choirv1.ModelOverview) {
 			a.addDegradation(v, degradation)
 		}
 		a.checkCanary(v.release)
+		a.checkBaseline(v)
 		out = append(out, v.ModelOverview)
 	}
 	return out
@@ -86,6 +88,7 @@ func (a *assessor) modelViews() map[string]*modelView {
 		if r.Recalled == 0 {
 			v.release, v.Release, v.Canary = r, r.Version, r.IsCanary()
 			v.ReleasedMs, v.Promised = a.Dates.releaseTime(r), validationMetric(r)
+			v.Standing = s.Standing(r)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
@@ -196,7 +199,7 @@ func (a *assessor) addLiveQuality(v *modelView) {
 		metric = atRelease
 	}
 	found := a.Assessments.of(v.Model, metric, metric == atRelease, livequality.DayOf(a.Now), v.series)
-	v.Live, v.LiveRows, v.LiveNodes = found.Live, found.Rows, found.Nodes
+	v.Live, v.LiveRows, v.LiveNodes, v.liveWeight = found.Live, found.Rows, found.Nodes, found.Weight
 	v.Curve, v.degradations, v.Blind = found.Curve, found.Degradations, v.unreported.String()
 	if v.Live == nil && v.Blind == "" {
 		v.Blind = "no node that serves the model reports metrics"

@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/present/overview"
@@ -113,6 +114,24 @@ func degradation(nodes ...Node) {
 	}
 }
 
+// validated sets the served release's AUC in millionths, and the number of groups among its rows.
+func (w *world) validated(auc, groups int64) {
+	e := &w.State.Releases["buy"][1].Variants[0].Evaluation
+	e.Nodes, e.Values = 6, []int64{auc, 0, 0, 690_000}
+	e.Baseline = baseline.Metrics{Metric: 500_000, Loss: 690_000, Groups: groups,
+		RareGroups: groups / 2}
+}
+
+// guess makes the nodes report a live AUC of 0.5 on every day, each with the given weight.
+func (w *world) guess(weight uint32) {
+	for _, n := range w.Nodes {
+		m := n.Condition.Models[0]
+		for i := range m.Values {
+			m.Values[i], m.Weights[i] = .5, weight
+		}
+	}
+}
+
 func (w *world) drift(n Node, column string, ago time.Duration) {
 	m := n.Condition.Models[0]
 	m.Drifted = append(m.Drifted, &choirv1.DriftedColumn{Column: column, How: "higher",
@@ -193,6 +212,11 @@ func TestOrdinaryLifeRaisesNoAlert(t *testing.T) {
 		"a few values that the job's schema lacks": func(w *world) {
 			w.job.Review = &review.Review{Rows: []int64{6000},
 				Columns: []review.Column{{Name: "brand", LeftOutValues: 59}}}
+		},
+		"a release that beats its baseline": func(w *world) { w.validated(810_000, 900) },
+		"a live AUC of 0.5 on few outcomes": func(w *world) {
+			w.validated(610_000, 900)
+			w.guess(1)
 		},
 		"an announced rest": func(w *world) {
 			w.switchOff(w.Nodes[0], 5*day)
@@ -286,6 +310,17 @@ func TestAlerts(t *testing.T) {
 				n.Condition.Models[0].Release = 1
 			}
 		},
+		"warning baseline: release 2 of buy: *not clearly better*900 rows in 300 groups": func(w *world) {
+			w.validated(580_000, 300)
+		},
+		"warning baseline: *too few rows*40 groups* → import more rows": func(w *world) {
+			w.validated(810_000, 40)
+		},
+		"warning baseline: release 2 of buy: AUC is 0.500 on 9000 new rows": func(w *world) {
+			w.validated(570_000, 900)
+			w.guess(8)
+		},
+		"critical quality: *AUC is 0.500 on new rows, but was 0.810": func(w *world) { w.guess(100) },
 		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) {
 			degradation(w.Nodes[3])
 		},

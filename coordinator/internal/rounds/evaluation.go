@@ -86,6 +86,9 @@ func (rs *Rounds) evaluatePublic(
 			p.Task, e))
 		if i%n == 0 {
 			full = heard
+			if v.Evaluation.Baseline, err = rs.publicBaseline(ctx, p, m, &e); err != nil {
+				return err
+			}
 		} else if i < distances.Candidates() {
 			v.Evaluation.DistancePpm = gate.DistanceBetween(full, heard).Millionths()
 		}

@@ -103,7 +103,9 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 // forRound returns the job's specification adjusted for round r. It sets the round's quantisation
 // step sizes. For an evaluation round, it also sets the number of models that the nodes compare.
 func (p *ParsedJob) forRound(r *state.Round) jobspec.Job {
-	return p.WithSteps(r.Steps).WithReview(len(r.Reviewed), r.AgainstServed)
+	job := p.WithSteps(r.Steps).WithReview(len(r.Reviewed), r.AgainstServed)
+	job.BaselineCounts = r.BaselineCounts
+	return job
 }
 
 // firstModel returns the model that the job starts from; see jobspec.Job.InitialModel.

@@ -23,15 +23,8 @@ func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint3
 		return nil
 	}
 	spec := j.MustSpec()
-	if j.Declared().Masks.On {
-		all := rs.survey(ctx, s, j, spec)
-		older := slices.DeleteFunc(s.NodeNames(),
-			func(node string) bool { return protocol.Reviews.In(all[node].Protocol) })
-		for i, bits := range bitmap(s.NodeNames(), older) {
-			if i < len(plan.Available) && plan.Available[i]&bits != 0 {
-				return nil
-			}
-		}
+	if j.Declared().Masks.On && !rs.allSupport(ctx, s, j, plan, protocol.Reviews) {
+		return nil
 	}
 	var candidates []state.Digest
 	for _, id := range plan.Candidates {
@@ -39,6 +32,20 @@ func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint3
 	}
 	reviewed, _ := j.Reviewable(spec, candidates, plan.Sets)
 	return reviewed
+}
+
+// allSupport reports whether every node that a planned round may invite supports a feature.
+func (rs *Rounds) allSupport(
+	ctx context.Context, s *state.State, j *state.Job, plan *choirv1.OpenRound, f protocol.Feature,
+) bool {
+	all := rs.survey(ctx, s, j, j.MustSpec())
+	older := slices.DeleteFunc(s.NodeNames(), func(node string) bool { return f.In(all[node].Protocol) })
+	for i, bits := range bitmap(s.NodeNames(), older) {
+		if i < len(plan.Available) && plan.Available[i]&bits != 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // reviewOf extracts the review (the nodes' row-by-row comparison of the candidate models) from the

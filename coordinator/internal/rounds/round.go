@@ -66,6 +66,7 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 			plan.Candidates = append(plan.Candidates, v.Blob)
 		}
 		plan.Reviewed = rs.reviewed(ctx, plan)
+		plan.BaselineCounts = rs.needsBaselineCounts(ctx, plan)
 	}
 	rs.adopt(ctx, plan)
 	if err := rs.ProposeAsLeader(ctx,
@@ -131,6 +132,9 @@ func (rs *Rounds) close(
 		cmd.Evaluations = append(cmd.Evaluations, e)
 	}
 	if err := rs.addDistances(j, r, sum, cmd.Evaluations); err != nil {
+		return err
+	}
+	if err := rs.addBaselines(j, r, sum, cmd.Evaluations); err != nil {
 		return err
 	}
 	if len(cmd.Evaluations) > 0 && cmd.Evaluations[0].Nodes > 0 {

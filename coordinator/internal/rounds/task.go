@@ -26,7 +26,7 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	if !r.Strategy.IsZero() {
 		t.StrategyState = r.Strategy[:]
 	}
-	t.Reviewed, t.AgainstServed = r.Reviewed, r.AgainstServed
+	t.Reviewed, t.AgainstServed, t.BaselineCounts = r.Reviewed, r.AgainstServed, r.BaselineCounts
 	for _, d := range r.Candidates {
 		t.Candidates = append(t.Candidates, d[:])
 	}

@@ -24,7 +24,8 @@ type Assessment struct {
 	// Live is the value of the metric over the latest three days that have data. It is nil if no
 	// node has reported a value recently.
 	Live         *choirv1.Figure
-	Rows         uint64 // number of rows used to compute the `Live` field
+	Rows         uint64  // number of rows used to compute the `Live` field
+	Weight       float64 // total weight of these rows; see Score.Weight
 	Nodes        uint32
 	Degradations []Degradation
 }
@@ -81,6 +82,7 @@ func Assess(
 	value := *live.Value(metric.Key)
 	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
 		Millionths: int64(math.Round(min(value, 1e12) * 1e6))}
+	a.Weight = live.Weight
 	a.Rows, a.Degradations = uint64(live.Rows), detectDegradations(metric, recent, value)
 	if hasValue && (len(a.Degradations) == 0 || !a.Degradations[0].Fleet) {
 		if degradation, found := belowReleaseMetric(metric, recent, value); found {

@@ -7,6 +7,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
@@ -32,6 +33,9 @@ type Job struct {
 	// Review describes how an evaluation round compares several models on the same rows. WithReview
 	// sets it.
 	Review review.Layout
+	// BaselineCounts is true if the updates of an evaluation round with a review also hold the
+	// counts for the baseline's metrics.
+	BaselineCounts bool
 	// Query is nil unless the job is a query. A query has no algorithm, task or protection.
 	Query *query.Plan
 
@@ -130,8 +134,8 @@ func (j Job) Distances(candidates int) gate.Layout {
 }
 
 // reviewScalars describes and validates the scalar values that a node sends in an evaluation round.
-// The first values compare several models (see WithReview). The remaining values measure how much
-// the variants of a release differ in their predictions.
+// The first values compare several models (see WithReview). The next values measure how much the
+// variants of a release differ in their predictions. Any remaining values are the baseline's counts.
 type reviewScalars struct {
 	review    review.Layout
 	distances gate.Layout
@@ -139,11 +143,14 @@ type reviewScalars struct {
 
 func (r reviewScalars) Check(scalars []int64, updates int64) error {
 	n := min(r.review.Len(), len(scalars))
-	return cmp.Or(r.review.Check(scalars[:n], updates), r.distances.Check(scalars[n:], updates))
+	m := min(n+r.distances.Len(), len(scalars))
+	return cmp.Or(r.review.Check(scalars[:n], updates), r.distances.Check(scalars[n:m], updates),
+		baseline.Check(scalars[m:], updates))
 }
 
 // ForTask returns a copy of the job that is configured for the round of task t.
 func (j Job) ForTask(t *choirv1.Task) Job {
+	j.BaselineCounts = t.BaselineCounts
 	return j.WithSteps(t.Steps).WithReview(len(t.Reviewed), t.AgainstServed)
 }
 
@@ -209,6 +216,9 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	if j.Review.Models > 0 {
 		distances := j.Distances(candidates)
 		shape.Scalars, shape.Review = j.Review.Len()+distances.Len(), reviewScalars{j.Review, distances}
+		if j.BaselineCounts {
+			shape.Scalars += baseline.Len(j.Schema)
+		}
 	}
 	return shape
 }

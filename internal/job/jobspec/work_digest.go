@@ -54,6 +54,9 @@ func WorkDigest(t *choirv1.Task) [32]byte {
 	if t.GetAgainstServed() {
 		w.String("served")
 	}
+	if t.GetBaselineCounts() {
+		w.String("baseline")
+	}
 	return sha256.Sum256(w.Buf)
 }
 

@@ -19,6 +19,7 @@ const (
 	Coordinator = "coordinator" // a coordinator is down or unhealthy, or there is no leader
 	Fork        = "fork"        // nodes have seen two conflicting versions of the audit log
 	Quality     = "quality"     // a model's live metric has degraded
+	Baseline    = "baseline"    // a release is not clearly better than a constant prediction
 	Drift       = "drift"       // a column's distribution differs from the training data
 	Schema      = "schema"      // many of the nodes' rows do not fit a job's schema
 	Job         = "job"         // a job has failed, or its runs keep failing
@@ -37,8 +38,8 @@ const (
 
 // Kinds returns all kinds of alerts, most severe first.
 func Kinds() []string {
-	return []string{Coordinator, Fork, Quality, Drift, Schema, Job, Stalled, Excluded, Overdue,
-		Damage, Silent, Import, Disk, Blocked, Certificate, Approval, Canary}
+	return []string{Coordinator, Fork, Quality, Baseline, Drift, Schema, Job, Stalled, Excluded,
+		Overdue, Damage, Silent, Import, Disk, Blocked, Certificate, Approval, Canary}
 }
 
 // Compare orders alerts with the most severe first: critical alerts before warnings, then by kind,

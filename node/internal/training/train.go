@@ -247,6 +247,11 @@ func (w *Trainer) evaluate(
 	var err error
 	u.Scalars, err = w.finishReview(ctx, s, r)
 	u.Scalars = append(u.Scalars, r.comparer.scalars...)
+	if err != nil || !t.BaselineCounts {
+		return u, err
+	}
+	counts, err := w.baselineCounts(s, r.unit)
+	u.Scalars = append(u.Scalars, counts...)
 	return u, err
 }
 

@@ -93,6 +93,7 @@ tests:
     input_series:
       - {series: 'choir_coordinator_concerns{instance="c1",kind="quality",severity="critical"}', values: 0x9 2x119 0x5}
       - {series: 'choir_coordinator_concerns{instance="c2",kind="quality",severity="critical"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="baseline",severity="warning"}', values: 0x9 2x119 0x5}
       - {series: 'choir_coordinator_concerns{instance="c1",kind="drift",severity="warning"}', values: 0x9 2x119 0x5}
       - {series: 'choir_coordinator_concerns{instance="c1",kind="approval",severity="warning"}', values: 0x9 2x119 0x5}
       - {series: 'choir_coordinator_concerns{instance="c1",kind="canary",severity="warning"}', values: 0x9 2x119 0x5}
@@ -124,6 +125,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="ChoirNodesSawFork",severity="critical"}', value: 1}
           - {labels: '{alertname="ChoirQualityFalls",severity="critical"}', value: 1}
+          - {labels: '{alertname="ChoirModelAtBaseline",severity="warning"}', value: 1}
           - {labels: '{alertname="ChoirColumnDrifts",severity="warning"}', value: 1}
           - {labels: '{alertname="ChoirApprovalWaits",severity="warning"}', value: 1}
           - {labels: '{alertname="ChoirCanaryWaits",severity="warning"}', value: 1}

@@ -70,7 +70,8 @@ func statusNamesIdleShops(t *testing.T) {
 			time.Sleep(poll)
 			var named []string
 			for _, c := range s.concerns() {
-				if c.Kind != overview.Import {
+				// The first release was evaluated on very few rows.
+				if c.Kind != overview.Import && c.Kind != overview.Baseline {
 					t.Errorf("day %d: %v", day, c)
 				}
 				named = append(named, c.Nodes...)

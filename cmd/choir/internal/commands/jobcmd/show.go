@@ -86,8 +86,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if v.Plan != nil {
 		fmt.Fprintln(t.Out, "settings:", v.Plan)
 	}
-	for _, line := range slices.Concat(v.Run.text(), v.endText(), v.Share.text(), timing.Lines(s),
-		v.stepText(), v.stragglersText()) {
+	for _, line := range slices.Concat(v.Run.text(), v.endText(), v.Standing.Lines(), v.Share.text(),
+		timing.Lines(s), v.stepText(), v.stragglersText()) {
 		fmt.Fprintln(t.Out, line)
 	}
 	for _, f := range v.TrainerFailures {

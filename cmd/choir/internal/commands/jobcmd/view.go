@@ -81,6 +81,8 @@ type jobView struct {
 	// were several.
 	TotalUsage *timing.Usage `json:"total_usage,omitempty"`
 
+	metricfmt.Standing // of the job's last release
+
 	why *reasons.Reason // structured form of Reason, including its code
 }
 
@@ -138,6 +140,9 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	v.TrainerFailures = newTrainerFailures(s)
 	v.Usage, v.TotalUsage = timing.UsageOf(s.Usage), timing.UsageOf(s.TotalUsage)
 	v.Variants = view.Variants(s.Variants)
+	if view.AnyPublished(v.Variants) {
+		v.Standing = metricfmt.StandingOf(s.Standing)
+	}
 	return v
 }
 

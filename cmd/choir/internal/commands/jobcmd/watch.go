@@ -90,7 +90,7 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if v.Epsilon > 0 {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.epsilonText())
 		}
-		for _, line := range append(v.qualityText(), v.withheldText()...) {
+		for _, line := range slices.Concat(v.qualityText(), v.Standing.Lines(), v.withheldText()) {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
 		}
 	}
@@ -178,7 +178,7 @@ func (w *watcher) print(v jobView) error {
 	w.state = stateText
 	lines := []string{stateText}
 	if v.State == state.JobResting {
-		lines = slices.Concat(lines, v.Notes, v.qualityText())
+		lines = slices.Concat(lines, v.Notes, v.qualityText(), v.Standing.Lines())
 	} else if v.Reason != "" {
 		lines = append(lines, v.stepText()...)
 	}

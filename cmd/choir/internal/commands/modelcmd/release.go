@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
@@ -38,6 +39,8 @@ type releaseView struct {
 	// describes the data that the metrics were measured on.
 	NewestRows bool   `json:"newest_rows,omitempty"`
 	Basis      string `json:"basis,omitempty"`
+
+	metricfmt.Standing // only choir model show sets it
 }
 
 func newReleaseView(r *choirv1.Release) releaseView {

@@ -29,6 +29,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	v := newReleaseView(r)
+	v.Standing = metricfmt.StandingOf(r.Standing)
 	if v.Recalled {
 		named := &audit.Order{Model: r.Model, Version: r.Version, Blobs: variantBlobs(r)}
 		if v.Recall, err = findRecall(ctx, f, named); err != nil {
@@ -55,6 +56,9 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if err := v.printVariants(t); err != nil {
 		return err
+	}
+	for _, line := range v.Standing.Lines() {
+		fmt.Fprintln(t.Out, line)
 	}
 	return printFleet(t.Out, r.Fleet)
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -43,6 +44,7 @@ type modelView struct {
 	Due         uint32        `json:"due"`
 	Curve       []pointView   `json:"curve"`
 	Releases    []releaseView `json:"releases"`
+	metricfmt.Standing
 }
 
 type pointView struct {
@@ -92,6 +94,9 @@ func newModelView(m *choirv1.ModelOverview) modelView {
 		Serving:     m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}
 	if m.Live != nil {
 		v.Metric = m.Live.Key
+	}
+	if m.Release > 0 {
+		v.Standing = metricfmt.StandingOf(m.Standing)
 	}
 	for _, p := range m.Curve {
 		day := time.Unix(int64(p.Day)*24*60*60, 0).UTC().Format(time.DateOnly)

@@ -10,12 +10,14 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Limits on the number of models and alerts in the default output.
-const maxModels, maxAlerts = 10, 8
+// Limits on the number of models and alerts in the default output. It shows baselines only if there
+// are at most maxBaselines models.
+const maxModels, maxBaselines, maxAlerts = 10, 5, 8
 
 func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	models, alerts := o.Models, o.Concerns
@@ -29,6 +31,11 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 			return err
 		}
 		printMore(&b, len(o.Models)-len(models), "model")
+		if all || len(models) <= maxBaselines {
+			printBaselines(&b, models)
+		} else {
+			b.WriteString("to see the models' baselines, run choir status --all\n")
+		}
 	} else {
 		fmt.Fprintf(&b, "%s has no leader\n", o.Cluster)
 	}
@@ -53,6 +60,21 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	}
 	_, err := w.Write(format.ShowBidi([]byte(b.String())))
 	return err
+}
+
+// printBaselines prints each release's metrics beside those of its baseline. Warnings are omitted,
+// because they are among the alerts.
+func printBaselines(w io.Writer, models []*choirv1.ModelOverview) {
+	gap := "\n"
+	for _, m := range models {
+		if m.Release == 0 {
+			continue
+		}
+		for _, line := range metricfmt.StandingOf(m.Standing).Summary() {
+			fmt.Fprintf(w, "%s%s: %s\n", gap, m.Model, line)
+			gap = ""
+		}
+	}
 }
 
 func printMore(w io.Writer, n int, noun string) {

@@ -84,7 +84,8 @@ func TestALargeFederationFitsOnAScreen(t *testing.T) {
 		!strings.Contains(screen.String(), "and 22 more alerts; run choir status --all") {
 		t.Error(screen.String())
 	}
-	if strings.Count(all.String(), "fix:") != 30 || strings.Count(all.String(), "4999") != 30 {
+	if strings.Count(all.String(), "fix:") != 30 || strings.Count(all.String(), "4999") != 30 ||
+		strings.Count(all.String(), "the baseline is unknown") != 30 {
 		t.Error(all.String())
 	}
 }

@@ -1,0 +1,51 @@
+package jobfile
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+func TestABacktestTravelsBesideThePlainJobOnly(t *testing.T) {
+	const backtest = "backtest: {metric: auc, value: 0.861, baseline: 0.5, rows: 812, " +
+		"from: 2026-05-01}\n"
+	read := func(keys string) (*Submission, error) {
+		dir := t.TempDir()
+		for name, text := range map[string]string{"job.yaml": "name: j\nschema: toy.yaml\n" + keys,
+			"toy.yaml": "name: toy\nunit: row\nlabel: y\ncolumns:\n" +
+				"  - {name: x, kind: numeric, min: 0, max: 1}\n  - {name: y, kind: boolean}\n"} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return ReadContext(t.Context(), filepath.Join(dir, "job.yaml"), Overrides{}, io.Discard)
+	}
+	for keys, want := range map[string]*choirv1.Backtest{
+		"": {Metric: "auc", Value: 861_000, Baseline: 500_000, Rows: 812, From: "2026-05-01"},
+
+		"privacy: {updates: masked}\n":              nil,
+		"privacy: {protect: example, epsilon: 3}\n": nil,
+	} {
+		with, err := read(keys + backtest)
+		without, otherErr := read(keys)
+		if err != nil || otherErr != nil {
+			t.Fatal(err, otherErr)
+		}
+		if !proto.Equal(with.Backtest, want) || !proto.Equal(with.Spec, without.Spec) {
+			t.Errorf("%q: backtest %v, or another specification", keys, with.Backtest)
+		}
+	}
+	for good, bad := range map[string]string{"auc": "A B", "0.861": ".nan", "812": "0",
+		"2026-05-01": "May"} {
+		_, err := read(strings.Replace(backtest, good, bad, 1))
+		if err == nil || !strings.Contains(err.Error(), "job.yaml:3: backtest") {
+			t.Errorf("%s: %v", bad, err)
+		}
+	}
+}

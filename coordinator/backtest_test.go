@@ -1,0 +1,76 @@
+package coordinator
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/protocol"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// An older node's update would lack the counts, and so be rejected.
+func TestBaselineCountsNeedNewNodes(t *testing.T) {
+	t.Parallel()
+	schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
+		{"name":"x","kind":"numeric","min":0,"max":1},
+		{"name":"y","kind":"category","categories":["a","b"],"required":true}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for speaks, want := range map[uint32]bool{protocol.V4: false, protocol.V5: true} {
+		synctest.Test(t, func(t *testing.T) {
+			f := startFederation(t, 1)
+			nodes := f.enrol("a", "b")
+			f.wait("c1", "protocol 5", func(s *state.State) bool { return s.Speaks() >= protocol.V5 })
+			nodes[0].speaks, nodes[1].speaks = protocol.V5, speaks
+			spec := testJob(t, 1)
+			spec.Schema, spec.MinimumCohort, spec.Protocol = schema.Encode(), 2, protocol.V2
+			f.submit(spec)
+			for range 2 {
+				for i, task := range f.tasks(nodes) {
+					nodes[i].blind = true
+					p := nodes[i].payload(task, 1000)
+					if task.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
+						p.Scalars = schemas.Collect(schema, nodes[i].rows)
+					}
+					nodes[i].deliver("c1", task, p)
+				}
+			}
+			if task := f.tasks(nodes)[0]; len(task.Reviewed) == 0 || task.BaselineCounts != want {
+				t.Errorf("with a node of protocol %d: review %v, counts %v", speaks, task.Reviewed,
+					task.BaselineCounts)
+			}
+		})
+	}
+}
+
+// Other clients may send a backtest that choir's own would have dropped or refused.
+func TestBacktestsOfOtherClients(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.wait("c1", "protocol 5", func(s *state.State) bool { return s.Speaks() >= protocol.V5 })
+		submit := func(name string, spec *choirv1.JobSpec, metric string) error {
+			spec.Name = name
+			_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec,
+				Backtest: &choirv1.Backtest{Metric: metric, Value: 861_000, Rows: 812}})
+			return err
+		}
+		if submit("bad", testJob(t, 1), "\x1b[2J") == nil {
+			t.Error("a metric with control characters is accepted")
+		}
+		masked := maskedJob(t, 1, model.Architecture{Name: "mlp", Hidden: []int{2}})
+		for name, spec := range map[string]*choirv1.JobSpec{"plain": testJob(t, 1), "masked": masked} {
+			if err := submit(name, spec, "auc"); err != nil {
+				t.Fatal(err)
+			}
+			s := f.wait("c1", name, func(s *state.State) bool { return s.Jobs[name] != nil })
+			if got := s.Jobs[name].Backtest; (got.Rows == 812) != (name == "plain") {
+				t.Errorf("job %s stores %+v", name, got)
+			}
+		}
+	})
+}

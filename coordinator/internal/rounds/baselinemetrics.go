@@ -1,0 +1,82 @@
+package rounds
+
+import (
+	"context"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/baseline"
+	"choir.example/internal/protocol"
+	"choir.example/model"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// needsBaselineCounts reports whether an evaluation round should ask nodes for the counts from
+// which the baseline's metrics are computed. The counts travel with the review, and so are masked
+// like it. They make an update longer, so every node that may be invited must support them.
+func (rs *Rounds) needsBaselineCounts(ctx context.Context, plan *choirv1.OpenRound) bool {
+	s := rs.Replica.State()
+	j := s.Jobs[plan.Key.Job]
+	if j == nil || len(plan.Reviewed) == 0 || !protocol.BaselineMetrics.In(s.Speaks()) {
+		return false
+	}
+	p, err := rs.ParsedJob(j)
+	return err == nil && baseline.Len(p.Schema) > 0 &&
+		rs.allSupport(ctx, s, j, plan, protocol.BaselineMetrics)
+}
+
+// addBaselines records the baseline's metrics in the evaluation of each float32 candidate.
+func (rs *Rounds) addBaselines(
+	j *state.Job, r *state.Round, sum *fedavg.Sum, to []*choirv1.EvaluationSum,
+) error {
+	if r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE ||
+		!protocol.BaselineMetrics.In(rs.Replica.State().Speaks()) {
+		return nil
+	}
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return err
+	}
+	var counts []int64
+	if r.BaselineCounts {
+		counts = sum.Scalars[len(sum.Scalars)-baseline.Len(p.Schema):]
+	}
+	for i := 0; i < len(to); i += len(p.variants()) {
+		// If an evaluation is withheld, its baseline must be withheld too.
+		if to[i].Examples > 0 {
+			to[i].Baseline = baseline.Measure(p.Schema, &sum.Evaluations[i], counts).Message()
+		}
+	}
+	return nil
+}
+
+// publicBaseline returns the baseline's metrics on a job's public validation rows, or nil if they
+// are unknown. e is the evaluation of m on these rows.
+func (rs *Rounds) publicBaseline(
+	ctx context.Context, p *ParsedJob, m *model.Model, e *model.Evaluation,
+) (*choirv1.BaselineMetrics, error) {
+	if p.Declared.Synthetic || m.Schema.Digest() != p.Schema.Digest() ||
+		!protocol.BaselineMetrics.In(rs.Replica.State().Speaks()) {
+		return nil, nil
+	}
+	if baseline.Len(p.Schema) == 0 {
+		return baseline.Measure(p.Schema, e, nil).Message(), nil
+	}
+	schema, err := schemas.ParseSchema(p.spec.Schema)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := rs.publicRows(ctx, "validation", schema, p.spec, p.spec.Validation)
+	if err != nil {
+		return nil, err
+	}
+	t, err := task.OfModel(m)
+	if err != nil {
+		return nil, abandon(err)
+	}
+	counter := baseline.NewCounter(t, m.Statistics)
+	counter.Add(rows, schemas.NewHoldings(schema, rows).Before(rows))
+	return baseline.Measure(p.Schema, e, counter.Scalars()).Message(), nil
+}

@@ -1,0 +1,24 @@
+package baseline
+
+import choirv1 "choir.example/proto/choir/v1"
+
+// Backtest is the stored form of a choirv1.Backtest. The zero value means that there is none.
+type Backtest struct {
+	Metric                string
+	Value, Baseline, Rows int64
+	From                  string `json:",omitempty"`
+}
+
+// BacktestOf converts a message, which may be nil.
+func BacktestOf(m *choirv1.Backtest) Backtest {
+	return Backtest{m.GetMetric(), m.GetValue(), m.GetBaseline(), m.GetRows(), m.GetFrom()}
+}
+
+// Message is the inverse of BacktestOf.
+func (b Backtest) Message() *choirv1.Backtest {
+	if b == (Backtest{}) {
+		return nil
+	}
+	return &choirv1.Backtest{Metric: b.Metric, Value: b.Value, Baseline: b.Baseline, Rows: b.Rows,
+		From: b.From}
+}

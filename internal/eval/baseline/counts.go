@@ -1,0 +1,186 @@
+package baseline
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/review"
+	"choir.example/model/task"
+)
+
+// These constants index the header of a node's counts.
+const (
+	atRows = iota
+	atGroups
+	headerLen
+)
+
+// topRanks is the number of ranks that a recommender's metrics cover.
+const topRanks = 10
+
+// counts is a view of the integers that a node sends, in the order of its fields. A part that the
+// schema does not need is empty. docs/internals/wire.md describes the format.
+type counts struct {
+	header      []int64
+	labels      []int64 // rows of each class or item
+	classGroups []int64 // groups that have a row of each class
+	ranks       []int64 // rows whose item has each top rank in the node's own popularity
+}
+
+// lengths returns the length of each part of the counts.
+func lengths(s *schemas.Schema) (header, labels, classGroups, ranks int) {
+	kind, grouped := s.LabelColumn().Kind, schemas.GroupIndex(s) >= 0
+	if kind == schemas.Category || kind == schemas.ID {
+		labels = s.Classes()
+	}
+	if grouped && (kind == schemas.Category || kind == schemas.Boolean) {
+		classGroups = max(s.Classes(), 2)
+	}
+	if kind == schemas.ID {
+		ranks = topRanks
+	}
+	if grouped || labels > 0 {
+		header = headerLen
+	}
+	return header, labels, classGroups, ranks
+}
+
+// Len returns the number of counts that a node sends. It is 0 if an evaluation already has all that
+// the baseline needs, or if s is nil.
+func Len(s *schemas.Schema) int {
+	if s == nil {
+		return 0
+	}
+	header, labels, classGroups, ranks := lengths(s)
+	return header + labels + classGroups + ranks
+}
+
+func countsIn(s *schemas.Schema, scalars []int64) counts {
+	take := func(n int) (part []int64) {
+		part, scalars = scalars[:n], scalars[n:]
+		return part
+	}
+	header, labels, classGroups, ranks := lengths(s)
+	return counts{take(header), take(labels), take(classGroups), take(ranks)}
+}
+
+// Check returns an error if scalars cannot be the sum of the counts of the given number of nodes.
+func Check(scalars []int64, nodes int64) error {
+	outside := func(n int64) bool { return n < 0 || n > nodes*review.MaxDigit }
+	if i := slices.IndexFunc(scalars, outside); i >= 0 {
+		return fmt.Errorf("count %d for the baseline is out of range", i)
+	}
+	return nil
+}
+
+// Counter collects what the baseline needs from a set of validation rows, and an evaluation lacks.
+type Counter struct {
+	counts
+	scalars []int64
+	task    task.Task
+	stats   *schemas.Statistics
+	// popularity holds a recommender's score for each item: its number of training rows.
+	popularity scores
+	groups     *schemas.Keys // nil without a group column
+	seen       map[groupClass]bool
+}
+
+// groupClass identifies the rows of one class in a group. The class anyClass stands for all rows.
+type groupClass struct {
+	group [16]byte
+	class int
+}
+
+const anyClass = -1
+
+// NewCounter returns a Counter for a model's task and statistics. Len must be positive for the
+// model's schema.
+func NewCounter(t task.Task, stats *schemas.Statistics) *Counter {
+	s := stats.Schema()
+	c := &Counter{scalars: make([]int64, Len(s)), task: t, stats: stats,
+		groups: schemas.GroupKeys(s), seen: map[groupClass]bool{}}
+	c.counts = countsIn(s, c.scalars)
+	if len(c.ranks) > 0 {
+		c.popularity = make(scores, s.Classes())
+	}
+	return c
+}
+
+// Recommends reports whether the Counter uses training rows.
+func (c *Counter) Recommends() bool { return c.popularity != nil }
+
+// AddTraining adds a recommender's training rows. Call it before Add.
+func (c *Counter) AddTraining(rows []schemas.Row) {
+	label := c.stats.Schema().LabelPlace()
+	for _, row := range rows {
+		c.popularity[int(row[label])]++
+	}
+}
+
+// Add adds validation rows. `has` is empty, or lists the items that each row's customer already had.
+func (c *Counter) Add(rows []schemas.Row, has [][]int32) {
+	evaluated := int64(len(rows))
+	if c.Recommends() {
+		e := task.EvaluateByBatch(c.task, c.popularity.untied(), len(c.popularity), c.stats, rows,
+			has...)
+		for rank, n := range e.Sums {
+			c.ranks[rank] += n
+		}
+		evaluated = e.Examples
+	}
+	c.header[atRows] += evaluated
+	label, ruledOut := c.stats.Schema().LabelPlace(), task.RuledOut(c.task, has)
+	for i, row := range rows {
+		class := int(row[label])
+		if len(ruledOut) > 0 && slices.Contains(ruledOut[i], int32(class)) {
+			continue // evaluations skip such a row
+		}
+		if len(c.labels) > 0 {
+			c.labels[class]++
+		}
+		if c.isFirst(row, anyClass) {
+			c.header[atGroups]++
+		}
+		if len(c.classGroups) > 0 && c.isFirst(row, class) {
+			c.classGroups[class]++
+		}
+	}
+}
+
+// isFirst reports whether a row is the first of a class in its group. A row without a group is a
+// group of its own.
+func (c *Counter) isFirst(row schemas.Row, class int) bool {
+	if c.groups == nil {
+		return true
+	}
+	group, ok := c.groups.Of(row)
+	if !ok {
+		return true
+	}
+	first := !c.seen[groupClass{group, class}]
+	c.seen[groupClass{group, class}] = true
+	return first
+}
+
+// Scalars returns the counts as integers that can be summed over nodes.
+func (c *Counter) Scalars() []int64 { return c.scalars }
+
+// scores is a predictor that gives every row the same outputs.
+type scores []float32
+
+func (s scores) Predict(_, outputs []float32) {
+	for ; len(outputs) > 0; outputs = outputs[len(s):] {
+		copy(outputs, s)
+	}
+}
+
+// untied breaks ties in favour of lower ids. The metrics would otherwise give all tied items the
+// worst of their ranks.
+func (s scores) untied() scores {
+	out := make(scores, len(s))
+	for id, n := range s {
+		out[id] = n - float32(id)/float32(2*len(s))
+	}
+	return out
+}

@@ -1,0 +1,113 @@
+package baseline
+
+import (
+	"math"
+
+	"choir.example/internal/eval"
+	"choir.example/internal/present/format"
+	"choir.example/internal/reasons"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const (
+	// A comparison needs minGroups independent rows. A classifier also needs minRareGroups of them
+	// outside the most frequent class.
+	minGroups, minRareGroups = 50, 10
+	// zScore is the lead that a model needs, in standard errors. It is 3 rather than 2, because the
+	// same rows selected the best round, and because groups differ in size.
+	zScore = 3
+)
+
+// Judge compares a model with its baseline. `values` holds the model's metrics on the given number
+// of rows (see task.Values), and its first element must be known. Judge returns the metric that
+// shows the result, for the model and for the baseline. The latter is nil if it is unknown.
+//
+// `why` is nil if the model is clearly better: its lead is significant, with each group counted as
+// one row, and large enough for eval.Chance.Beaten.
+func (b Metrics) Judge(
+	t task.Task, values []int64, rows int64,
+) (own, base *choirv1.Figure, why *reasons.Reason) {
+	metrics := t.Figures()
+	own = figure(metrics[0], values[0])
+	if b.Groups == 0 {
+		if rows < minGroups {
+			return own, nil, reasons.New(reasons.TooFewEvaluated, format.Count(rows, "row"), minGroups)
+		}
+		return own, nil, WhyUnknown(false)
+	}
+	base = figure(metrics[0], b.Metric)
+	unit, size := "row", format.Count(rows, "row")
+	if b.Groups < rows {
+		unit, size = "group", size+" in "+format.Count(b.Groups, "group")
+	}
+	last := len(values) - 1
+	byMetric, byLoss := b.beatenBy(own.Key, float64(values[0])/1e6, float64(values[last])/1e6)
+	switch classifies := own.Key == "auc" || own.Key == "accuracy"; {
+	case b.Groups < minGroups:
+		why = reasons.New(reasons.TooFewEvaluated, format.Count(b.Groups, unit), minGroups)
+	case classifies && b.RareGroups < minRareGroups:
+		why = reasons.New(reasons.TooFewEvaluated,
+			format.Count(b.RareGroups, unit)+" outside the most frequent class", minRareGroups)
+	case byMetric:
+	case byLoss:
+		own, base = figure(metrics[last], values[last]), figure(metrics[last], b.Loss)
+	default:
+		why = reasons.New(reasons.AtBaseline, Name(own.Key), size)
+	}
+	return own, base, why
+}
+
+// WhyUnknown explains why a release has no baseline. `synthetic` is true if the release was
+// evaluated on synthetic rows.
+func WhyUnknown(synthetic bool) *reasons.Reason {
+	if synthetic {
+		return reasons.New(reasons.NeedsPublicRows)
+	}
+	return reasons.New(reasons.BaselineUnknown)
+}
+
+// beatenBy reports whether a model clearly beats the baseline on its primary metric, which has the
+// given key. Accuracy cannot see rare classes, so such a model may also win by its cross entropy.
+func (b Metrics) beatenBy(key string, value, loss float64) (byMetric, byLoss bool) {
+	n, base, baseLoss := float64(b.Groups), float64(b.Metric)/1e6, float64(b.Loss)/1e6
+	higher := value-base > zScore*eval.ProportionStdErr((value+base)/2, n)
+	switch key {
+	case "auc":
+		rare := float64(b.RareGroups)
+		significant := value-base > zScore*eval.ChanceAUCStdErr(rare, max(n-rare, rare))
+		return significant && eval.Chance{Loss: baseLoss}.Beaten(0, loss, &value), false
+	case "accuracy":
+		large := eval.Chance{Accuracy: base, Loss: baseLoss}.Beaten(value, loss, nil)
+		// This is a likelihood-ratio test. A lead of z²/2 nats corresponds to z standard errors.
+		return large && higher, large && 2*n*(baseLoss-loss) > zScore*zScore
+	case "rmse":
+		// This is the same test for normally distributed errors.
+		significant := 2*n*math.Log(base/value) > zScore*zScore
+		return significant && eval.Chance{Loss: base * base}.Beaten(0, value*value, nil), false
+	}
+	return higher, false
+}
+
+// minLiveWeight is the weight (see livequality.Score) from which a live AUC is compared with 0.5.
+// Its standard error is then below 0.06.
+const minLiveWeight = 25
+
+// Guesses reports whether a live metric shows that a model is no better than a constant prediction.
+// Only an AUC can show this, because the other baselines depend on the labels of the live rows.
+func Guesses(live *choirv1.Figure, weight float64) bool {
+	auc := float64(live.GetMillionths()) / 1e6
+	return live.GetKey() == "auc" && weight >= minLiveWeight && !eval.Chance{}.Beaten(0, 0, &auc)
+}
+
+// Name describes the baseline of the metric with the given key.
+func Name(key string) string {
+	if key == "ndcg@10" {
+		return "recommending the most popular items"
+	}
+	return "a constant prediction"
+}
+
+func figure(f task.Figure, value int64) *choirv1.Figure {
+	return &choirv1.Figure{Key: f.Key, Title: f.Title, Lower: f.Lower, Millionths: value}
+}
