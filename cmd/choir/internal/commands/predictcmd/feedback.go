@@ -73,8 +73,14 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if taken.Examples == 1 {
 		summary = "1 example stored"
 	}
-	if c.Replace {
+	if c.Replace || taken.Corrected > 0 {
 		summary += fmt.Sprintf(", %d corrected", taken.Corrected)
+	}
+	if taken.Matured > 0 {
+		summary += fmt.Sprintf(", %d matured", taken.Matured)
+	}
+	if taken.Waiting > 0 {
+		summary += fmt.Sprintf(", %d waiting (report again after the label delay)", taken.Waiting)
 	}
 	if taken.Expired > 0 {
 		summary += fmt.Sprintf(", %d skipped (older than the retention period)", taken.Expired)
