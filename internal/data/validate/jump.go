@@ -236,6 +236,8 @@ func (s *histogram) findBimodal(minNumbers int) *Warning {
 	level := Possible
 	if high.whole == high.n && 2*low.whole < low.n {
 		level = Likely
+	} else if isNearZero(low, high) {
+		return nil
 	}
 	outliers := high
 	if low.n < high.n {
@@ -243,6 +245,16 @@ func (s *histogram) findBimodal(minNumbers int) *Warning {
 	}
 	return jumpWarning(level, outliers.line, fmt.Sprintf(someNumbers, outliers.n), steps,
 		"the other rows").withRows(outliers.n)
+}
+
+// isNearZero reports whether the low group consists of values near zero, and not of values in
+// another unit. A unit multiplies values, so it keeps their spread on the logarithmic scale, where
+// values that approach zero spread much wider. Floating-point residues, such as 1e-15, lie further
+// below the other values than any unit.
+func isNearZero(low, high summary) bool {
+	const maxUnitSteps = 66 // a factor of about 1e10
+	spread := func(g summary) float64 { return math.Sqrt(g.square / float64(g.n)) }
+	return spread(low) > 1.5*spread(high)+1 || high.mean-low.mean > maxUnitSteps
 }
 
 // jumpWarning builds a warning that numbers are about N times larger or smaller than others. It

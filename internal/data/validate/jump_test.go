@@ -137,6 +137,22 @@ func TestFirstFilesGetNoWarning(t *testing.T) {
 	}
 }
 
+func TestValuesNearZeroAreNoOtherUnit(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 6))
+	third := func(i int) bool { return i%3 == 0 }
+	for range 20 {
+		chances := draw(2000, func(int) float64 { return 1 / (1 + math.Exp(4*r.NormFloat64())) })
+		for _, file := range [][]float64{chances, times(euros(r, 500, .8), 1e-16, third)} {
+			if w, _ := new(series).check(file, false); w != nil {
+				t.Errorf("%d values: %s", len(file), w.Message)
+			}
+		}
+		if w, _ := new(series).check(times(euros(r, 100, .8), .001, third), false); w == nil {
+			t.Error("no warning about a third of the values in thousands")
+		}
+	}
+}
+
 func TestJumpsAreNamed(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	late := func(i int) bool { return i >= 150 }
