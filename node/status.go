@@ -108,8 +108,8 @@ type Status struct {
 	// Told describes, as text, what a running node reports to the coordinators about live metrics,
 	// drift, imports and disk space.
 	Told []string `json:"told,omitempty"`
-	// Personal has an entry for each release that the node should adapt to its own rows. The entry
-	// reports whether a personal model is being served.
+	// Personal has an entry for each release that the node should adapt to its own rows, or that
+	// predicts an interval. The entry reports whether a personal model is being served.
 	Personal []PersonalModel `json:"personal,omitempty"`
 	// Serving holds the prediction statistics that the node reports to the coordinators during a
 	// canary rollout.

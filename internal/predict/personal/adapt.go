@@ -1,6 +1,7 @@
 package personal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -50,12 +51,14 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 	if len(e.train.y) == 0 {
 		return nil, ErrNoRows
 	}
-	if !model.Finite(e.train.margins) || !model.Finite(e.validation.margins) {
+	if !model.Finite(e.train.margins) || !model.Finite(e.validation.margins) ||
+		slices.ContainsFunc(e.validation.offsets,
+			func(o [2]float32) bool { return !model.Finite(o[:]) }) {
 		return nil, errors.New("the release's predictions for some rows are not finite")
 	}
 	e.fitBins()
 	train, validation := e.train.bin(e.columns), e.validation.bin(e.columns)
-	m := &Model{Label: e.label, Columns: e.columns}
+	m := &Model{Label: e.label, Columns: e.columns, Groups: e.groups}
 	grow := func(b *booster, trees int) (all []tree) {
 		for len(all) < trees && ctx.Err() == nil {
 			pause()
@@ -69,15 +72,19 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 	}
 	m.Residual.Trees = grow(residualBooster(), residualTrees)
 	var outOfFold stepLosses
-	for fold := 0; fold < folds && e.label.effectiveRows(validation.y) < minValidationRows; fold++ {
+	effectiveRows := e.label.effectiveRows(validation.y, e.validation.countGroups())
+	for fold := uint32(0); fold < folds && effectiveRows < minValidationRows; fold++ {
 		b := residualBooster()
-		b.isHeldOut = func(row int) bool { return row%folds == fold }
+		b.isHeldOut = func(row int) bool { return e.train.groupOf(row)%folds == fold }
 		grow(b, residualTrees)
 		outOfFold.addOutOfFold(b, e.train.margins)
 	}
+	if outOfFold.rows > 0 {
+		outOfFold.groups = e.train.countGroups()
+	}
 	// Train the local trees from scratch. Their weight in the personal model is selected on the
 	// validation rows. Without such rows the weight would be 0, so training is skipped.
-	if len(e.columns) > 0 && e.label.effectiveRows(validation.y) > 0 {
+	if len(e.columns) > 0 && effectiveRows > 0 {
 		m.Local.Start = e.label.baselineMargins(train.y)
 		m.Local.Trees = grow(newBooster(localTreeParams(), e.label, e.columns, train,
 			slices.Repeat(m.Local.Start, len(train.y))), slices.Max(localTreeCounts()))
@@ -85,12 +92,17 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
-	all := m.predictHeldOut(validation, e.validation.margins)
+	all := m.predictHeldOut(validation, &e.validation)
 	var halves [2][]heldOut
 	for i, half := range e.folds {
 		halves[half] = append(halves[half], all[i])
 	}
-	m.Served = m.selectBlend(all, outOfFold)
-	m.ByFold = [2]blend{m.selectBlend(halves[1], outOfFold), m.selectBlend(halves[0], outOfFold)}
+	selectOn := func(rows []heldOut) blend {
+		slices.SortStableFunc(rows, func(a, b heldOut) int { return cmp.Compare(a.group, b.group) })
+		b := m.selectBlend(rows, outOfFold)
+		b.Interval = e.goal.calibrate(rows, b.prediction())
+		return b
+	}
+	m.Served, m.ByFold = selectOn(all), [2]blend{selectOn(halves[1]), selectOn(halves[0])}
 	return m, nil
 }

@@ -15,6 +15,8 @@ type Examples struct {
 	predictor         task.Predictor
 	label             label
 	columns           []column
+	groups            Groups
+	goal              intervalGoal
 	train, validation dataset
 	folds             []uint8   // cross-validation fold (0 or 1) of each validation row
 	features          []float32 // scratch buffer
@@ -25,13 +27,17 @@ type dataset struct {
 	values  []float32 // feature values, in row-major order
 	y       []float32
 	margins []float32 // the release's raw outputs for each row, such as logits
+	groups  []uint32  // a hash of each row's group; nil without a group column
+	// For validation rows, the bounds of the release's interval minus its predicted value.
+	offsets [][2]float32
 }
 
 // NewExamples returns an empty set of examples for a release. SupportsModel must be true for the
 // release.
 func NewExamples(release *model.Model, p task.Predictor) *Examples {
 	return &Examples{release: release, predictor: p, label: labelOf(release),
-		columns: columnsOf(release.Schema)}
+		columns: columnsOf(release.Schema), groups: GroupsOf(release.Schema),
+		goal: intervalGoalOf(release)}
 }
 
 // Limits on the rows and memory used to train a personal model. Only the newest rows are used. A
@@ -47,10 +53,14 @@ const (
 func (e *Examples) Bytes(rows int) int64 {
 	const scratch = 1 << 19
 	l, columns := e.label, len(e.columns)
+	perRow := 5*columns + 20*l.Margins + 40
+	if e.groups.hasColumn() || e.goal.coverage > 0 {
+		perRow += 8
+	}
 	return scratch + int64(columns)*4*binCount +
 		residualTreeParams().bytes(l, columns, residualTrees) +
 		localTreeParams().bytes(l, columns, slices.Max(localTreeCounts())) +
-		int64(rows)*int64(5*columns+20*l.Margins+40)
+		int64(rows)*int64(perRow)
 }
 
 // Capacity returns how many training and validation rows can be added without exceeding the given
@@ -79,7 +89,7 @@ func (e *Examples) AddTraining(rows []schemas.Row) { e.add(&e.train, rows) }
 func (e *Examples) AddValidation(rows []schemas.Row) {
 	e.add(&e.validation, rows)
 	for _, row := range rows {
-		e.folds = append(e.folds, uint8(Fold(row)))
+		e.folds = append(e.folds, uint8(e.groups.Fold(row)))
 	}
 }
 
@@ -87,7 +97,14 @@ func (e *Examples) add(p *dataset, rows []schemas.Row) {
 	eachBatch(e.release, e.predictor, rows, &e.features, func(rows []schemas.Row, out, y []float32) {
 		p.y = append(p.y, y...)
 		for i, row := range rows {
-			p.margins = append(p.margins, out[i*e.label.Outputs:][:e.label.Margins]...)
+			z := out[i*e.label.Outputs:]
+			p.margins = append(p.margins, z[:e.label.Margins]...)
+			if e.goal.coverage > 0 && p == &e.validation {
+				p.offsets = append(p.offsets, [2]float32{z[1] - z[0], z[2] - z[0]})
+			}
+			if e.groups.hasColumn() {
+				p.groups = append(p.groups, e.groups.hash(row))
+			}
 			for _, c := range e.columns {
 				p.values = append(p.values, float32(row[c.At]))
 			}

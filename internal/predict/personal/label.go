@@ -143,11 +143,11 @@ func (l label) baseline(y []float32) (b eval.Baseline) {
 
 // effectiveRows returns the effective sample size of the labels y. For classification it is twice
 // the number of rows outside the majority class, up to len(y). For example, 1,000 rows with three
-// positives count as six rows.
-func (l label) effectiveRows(y []float32) float64 {
+// positives count as six rows. The result is divided by the mean size of the rows' groups.
+func (l label) effectiveRows(y []float32, groups int) float64 {
 	n := float64(len(y))
-	if l.Kind == schemas.Numeric {
-		return n
+	if l.Kind == schemas.Numeric || n == 0 {
+		return float64(groups)
 	}
-	return min(n, 2*(n-l.baseline(y).Majority()))
+	return min(n, 2*(n-l.baseline(y).Majority())) * float64(groups) / n
 }

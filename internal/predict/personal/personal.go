@@ -1,7 +1,7 @@
 // Package personal adapts a released model to the rows of one node. It adds a few residual trees to
 // the release's outputs, and blends the result with local trees that are trained only on the node's
 // rows. The weight of the local trees is selected on the validation rows, and is reduced if there
-// are few of them.
+// are few of them. The same rows calibrate the width of a prediction interval.
 //
 //	e := personal.NewExamples(release, predictor)
 //	e.AddTraining(rows)
@@ -14,8 +14,6 @@
 package personal
 
 import (
-	"math"
-
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
 )
@@ -25,6 +23,7 @@ import (
 type Model struct {
 	Label    label
 	Columns  []column
+	Groups   Groups `json:",omitzero"`
 	Residual forest `json:"Top"` // trees whose predictions are added to the release's outputs
 	Local    forest `json:"Own"` // trees that are trained from scratch on the node's rows
 	// Served holds the weights that are used when serving predictions. They combine the outputs of
@@ -32,8 +31,8 @@ type Model struct {
 	// rows.
 	Served blend
 	// ByFold holds the weights that are used to evaluate the model on its own validation rows.
-	// Those rows are split into two folds (see Fold). The weights for each fold are selected on the
-	// other fold.
+	// Those rows are split into two folds (see Groups.Fold). The weights for each fold are selected
+	// on the other fold.
 	ByFold [2]blend `json:"Unchosen"`
 }
 
@@ -42,6 +41,8 @@ type blend struct {
 	Step   float32 // scale factor for the residual trees
 	Trees  int     // number of local trees to use
 	Weight float32 // weight of the local trees, from 0 to 1
+	// Interval is fitted to the predictions of this blend.
+	Interval calibration `json:",omitzero"`
 }
 
 // SupportsSchema reports whether models with this schema can be adapted. The schema must describe
@@ -68,7 +69,7 @@ func (m *Model) Adjust(rows []schemas.Row, outputs []float32) {
 // rows are split into two folds, and each row is predicted with weights that were selected on the
 // other fold. So no row influences its own prediction (two-fold cross-validation).
 func (m *Model) AdjustCrossValidated(rows []schemas.Row, outputs []float32) {
-	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.ByFold[Fold(row)] })
+	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.ByFold[m.Groups.Fold(row)] })
 }
 
 func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schemas.Row) blend) {
@@ -90,6 +91,7 @@ func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schem
 			m.Label.mix(residual, local, b.Weight)
 		}
 		m.Label.write(out, residual)
+		b.Interval.apply(out)
 	}
 }
 
@@ -99,19 +101,4 @@ func stepFrom(to, shared, trees []float32, step float32) {
 	for i := range to {
 		to[i] = shared[i] + step*trees[i]
 	}
-}
-
-// Fold assigns a row to fold 0 or 1 by hashing its values. Each fold gets about half of the rows.
-func Fold(row schemas.Row) int {
-	var h uint64
-	for _, v := range row {
-		// The bit pattern of NaN differs between processors. Hash a fixed value instead, so that a
-		// row gets the same fold on every machine.
-		if math.IsNaN(v) {
-			v = -1
-		}
-		h = (h ^ math.Float64bits(v)) * 0x9e3779b97f4a7c15
-		h ^= h >> 29
-	}
-	return int(h * 0xbf58476d1ce4e5b9 >> 63)
 }

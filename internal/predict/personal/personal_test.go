@@ -211,7 +211,8 @@ func TestNoRowHasASayInItsMeasuredAnswer(t *testing.T) {
 	training, validation := w.rows(500, opposite), w.rows(200, opposite)
 	var halves [2][]schemas.Row
 	for _, row := range validation {
-		halves[Fold(row)] = append(halves[Fold(row)], row)
+		fold := Groups{}.Fold(row)
+		halves[fold] = append(halves[fold], row)
 	}
 	first, second := halves[0], halves[1]
 	with, without := w.adapt(t, training, validation), w.adapt(t, training, second)

@@ -39,6 +39,8 @@ type heldOut struct {
 	y        float32
 	residual [steps]float32
 	local    [5]float32 // one prediction for each number of trees in localTreeCounts
+	group    uint32     // see dataset.groupOf
+	offsets  [2]float32 // see dataset.offsets
 }
 
 // scoreSteps stores one prediction of the row for each candidate scale factor of the residual
@@ -51,16 +53,19 @@ func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
 }
 
 // predictHeldOut returns the predictions of the residual trees and the local trees for each row.
-// The last argument holds the release's raw outputs for these rows.
-func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
+// The last argument is the dataset from which the rows were binned.
+func (m *Model) predictHeldOut(rows *binned, from *dataset) []heldOut {
 	k, all := m.Label.Margins, make([]heldOut, len(rows.y))
 	sum, z, counts := make([]float32, k), make([]float32, k), localTreeCounts()
 	for i, y := range rows.y {
 		a, bins := &all[i], rows.bins(i)
-		a.y = y
+		a.y, a.group = y, from.groupOf(i)
+		if from.offsets != nil {
+			a.offsets = from.offsets[i]
+		}
 		clear(sum)
 		m.Residual.add(sum, bins, len(m.Residual.Trees))
-		a.scoreSteps(m.Label, shared[i*k:], sum, z)
+		a.scoreSteps(m.Label, from.margins[i*k:], sum, z)
 		copy(sum, m.Local.Start)
 		for n := range m.Local.Trees {
 			m.Local.Trees[n].add(sum, bins)
@@ -76,8 +81,8 @@ func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
 // stepLosses holds the loss, summed over rows, for each candidate scale factor (step) of the
 // residual trees.
 type stepLosses struct {
-	rows int
-	sums [steps]float64
+	rows, groups int
+	sums         [steps]float64
 }
 
 func (s *stepLosses) add(l label, a *heldOut) {
@@ -113,6 +118,10 @@ func (s *stepLosses) mapStep(l label) int {
 	} else if l.Kind == schemas.Numeric && s.rows > 0 {
 		return slices.Index(s.sums[:], 0)
 	}
+	// The rows of a group count as one observation.
+	if s.groups < s.rows {
+		unit *= float64(s.rows) / float64(s.groups)
+	}
 	return argmin(steps, func(i int) float64 {
 		off := (float64(i)*stepSize - priorStepMean) / priorStepStdDev
 		return s.sums[i]/unit + off*off/2
@@ -121,7 +130,7 @@ func (s *stepLosses) mapStep(l label) int {
 
 // selectBlend uses the given validation rows to select the scale factor of the residual trees, and
 // the number and weight of the local trees. For the scale factor, it also uses the cross-validated
-// losses of the training rows (outOfFold).
+// losses of the training rows (outOfFold). The validation rows must be sorted by group.
 func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	var newest stepLosses
 	y := make([]float32, len(rows))
@@ -130,6 +139,8 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 		newest.add(m.Label, &rows[i])
 		outOfFold.add(m.Label, &rows[i])
 	}
+	groups := countGroups(rows)
+	outOfFold.groups += groups
 	step := outOfFold.mapStep(m.Label)
 	stepped := func(step int) blendPrediction {
 		return func(a *heldOut) float32 { return a.residual[step] }
@@ -141,7 +152,7 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	}
 	b := blend{Step: float32(step) * stepSize}
 	if len(m.Local.Trees) > 0 {
-		b.Trees, b.Weight = m.selectLocalWeight(rows, step, m.Label.effectiveRows(y))
+		b.Trees, b.Weight = m.selectLocalWeight(rows, step, m.Label.effectiveRows(y, groups))
 	}
 	return b
 }
@@ -150,14 +161,21 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 // factor for the residual trees, and a number and weight of local trees.
 type blendPrediction func(*heldOut) float32
 
+// prediction returns the blendPrediction of b.
+func (b blend) prediction() blendPrediction {
+	step, local := int(b.Step/stepSize), max(slices.Index(localTreeCounts(), b.Trees), 0)
+	return func(a *heldOut) float32 {
+		return a.residual[step] + b.Weight*(a.local[local]-a.residual[step])
+	}
+}
+
 // selectLocalWeight selects the number of local trees and their weight.
 func (m *Model) selectLocalWeight(
 	rows []heldOut, step int, effectiveRows float64,
 ) (trees int, weight float32) {
 	mixed := func(local int, weight float32) blendPrediction {
-		return func(a *heldOut) float32 {
-			return a.residual[step] + weight*(a.local[local]-a.residual[step])
-		}
+		b := blend{Step: float32(step) * stepSize, Trees: localTreeCounts()[local], Weight: weight}
+		return b.prediction()
 	}
 	const tenths = 10
 	local := argmin(len(localTreeCounts()), func(i int) float64 {
@@ -182,12 +200,18 @@ func (m *Model) loss(rows []heldOut, of blendPrediction) (sum float64) {
 }
 
 // isWorse reports whether the first predictor is significantly worse than the second on the given
-// rows. That is the case if its mean loss is higher by more than zScore standard errors.
+// rows. That is the case if its mean loss is higher by more than zScore standard errors. Each
+// group is one observation.
 func (m *Model) isWorse(rows []heldOut, one, than blendPrediction, zScore float64) bool {
 	var rise eval.Sample
+	var inGroup float64
 	for i := range rows {
 		a := &rows[i]
-		rise.Add(m.Label.loss(one(a), a.y) - m.Label.loss(than(a), a.y))
+		inGroup += m.Label.loss(one(a), a.y) - m.Label.loss(than(a), a.y)
+		if endsGroup(rows, i) {
+			rise.Add(inGroup)
+			inGroup = 0
+		}
 	}
 	return rise.MeanAboveZero(zScore)
 }

@@ -65,7 +65,7 @@ func TrainLocal(
 			evaluate := func(rows []schemas.Row, has [][]int32) model.Evaluation {
 				return task.EvaluateByBatch(labelTask, p, m.Network.Outputs(), stats, rows, has...)
 			}
-			folds, err := evaluateFolds(rows, groupOf(job.Schema), evaluate)
+			folds, err := evaluateFolds(rows, personal.GroupsOf(job.Schema), evaluate)
 			best.observe(folds)
 			return sumFolds(folds), err
 		}})
@@ -79,20 +79,17 @@ func TrainLocal(
 	return m, nil, nil
 }
 
-// evaluateFolds splits the validation rows into two halves (folds) by hashing each row or its
-// group, and returns the model's evaluation on each half.
+// evaluateFolds splits the validation rows into two halves (folds) by group, and returns the
+// model's evaluation on each half.
 func evaluateFolds(
-	from *examples.Reader, groupOf func(schemas.Row) schemas.Row,
+	from *examples.Reader, groups personal.Groups,
 	evaluate func([]schemas.Row, [][]int32) model.Evaluation,
 ) (sums [2]model.Evaluation, err error) {
 	err = from.Validation(func(all []schemas.Row, allHas [][]int32) {
 		var rows [2][]schemas.Row
 		var has [2][][]int32
 		for i, row := range all {
-			fold := personal.Fold(row)
-			if group := groupOf(row); group != nil {
-				fold = personal.Fold(group)
-			}
+			fold := groups.Fold(row)
 			rows[fold] = append(rows[fold], row)
 			if allHas != nil {
 				has[fold] = append(has[fold], allHas[i])

@@ -67,6 +67,8 @@ func (a *Adapter) isDue(release *model.Model) bool {
 		return false
 	case e.failed || e.source.Err() != nil: // training failed, or rows have expired
 		return true
+	case e.loaded && release.Network.HasWindow() && !e.Model.Calibrated():
+		return true // an earlier version, which did not calibrate, may have saved the model
 	}
 	rows := table.Snapshot()
 	defer rows.Close()

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/predict/personal"
 	"choir.example/internal/present/format"
 )
 
-// Status describes which model a node serves for a release that has personal models enabled: the
-// personal model, or the federated model as a fallback.
+// Status describes which model a node serves for a release: the personal model, or the federated
+// model.
 type Status struct {
 	Model   string `json:"model"`
 	Release uint64 `json:"release"`
@@ -20,36 +21,63 @@ type Status struct {
 	// Due is true if the personal model is being trained or is waiting to be trained. Training may
 	// have to wait until a round finishes or the node's training hours begin.
 	Due bool `json:"due,omitempty"`
+	// Calibrated reports whether the prediction interval is calibrated on the node's rows. It is nil
+	// if the release has no interval.
+	Calibrated *bool `json:"calibrated,omitempty"`
 }
 
 // String formats the status as one line.
 func (s Status) String() string {
 	if s.Rows == 0 {
-		return fmt.Sprintf("%s: serving the federated model, because %s", s.Model, s.Why)
+		return fmt.Sprintf("%s: serving the federated model, because %s%s", s.Model, s.Why,
+			s.interval())
 	}
 	line := fmt.Sprintf("%s: serving a personal model, trained on %s at %s", s.Model,
 		format.Count(s.Rows, "row"), s.Time.UTC().Format("2006-01-02 15:04 MST"))
+	line += s.interval()
 	if s.Due {
 		line += "; retraining is pending"
 	}
 	return line
 }
 
-// Statuses returns the status of each release in use that has personal models enabled, sorted by
-// name. It also wakes Run if any training is due.
+func (s Status) interval() string {
+	const prefix = "; the prediction interval is "
+	switch {
+	case s.Calibrated == nil:
+		return ""
+	case *s.Calibrated:
+		return prefix + "calibrated on this node's rows"
+	case s.Rows > 0 && !s.Due:
+		return fmt.Sprintf(prefix+"not calibrated, because that needs more validation rows (at "+
+			"least %d rows or groups)", personal.MinCalibrationRows)
+	}
+	return prefix + "not calibrated on this node's rows"
+}
+
+// Statuses returns the status of each release in use that has personal models enabled or predicts
+// an interval, sorted by name. It also wakes Run if any training is due.
 func (a *Adapter) Statuses() (all []Status) {
 	if a.Server == nil {
 		return nil
 	}
 	for _, used := range a.Server.InUse() {
 		release, version := a.Server.Model(used.Name)
-		if release == nil || !a.wants(release, version) {
+		if release == nil {
 			continue
 		}
-		s := Status{Model: used.Name, Release: version, Due: a.isDue(release)}
-		switch e := a.entryOf(release); {
+		wanted, e := a.wants(release, version), a.entryOf(release)
+		s := Status{Model: used.Name, Release: version, Due: wanted && a.isDue(release)}
+		if release.Network.HasWindow() {
+			s.Calibrated = new(e != nil && e.Model != nil && e.Model.Calibrated())
+		} else if !wanted {
+			continue
+		}
+		switch {
 		case e != nil && e.Model != nil:
 			s.Rows, s.Time = e.Rows, e.Time
+		case !wanted:
+			s.Why = "personal models are off"
 		case e != nil && !s.Due:
 			s.Why = e.reason
 		case a.Schedule.PauseReason() != "":
