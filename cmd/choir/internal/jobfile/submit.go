@@ -51,6 +51,9 @@ func (s *Submission) Submit(
 	if note := s.NoiseNote(ctx, f); note != "" {
 		fmt.Fprintln(stderr, "choir:", note)
 	}
+	if note := s.intervalNote(s.Spec); note != "" {
+		fmt.Fprintln(stderr, "choir:", note)
+	}
 	if note := s.WindowNote(); note != "" {
 		fmt.Fprintln(stderr, "choir: note:", note)
 	}
@@ -93,6 +96,9 @@ func (s *Submission) Replace(
 	client.PrintWarnings(stderr, reply.Warnings)
 	if note != "" && len(jobspec.Encoders(present.Spec)) == 0 {
 		fmt.Fprintln(stderr, "choir: note:", note)
+	}
+	if note := s.intervalNote(req.Update); note != "" && s.intervalNote(present.Spec) == "" {
+		fmt.Fprintln(stderr, "choir:", note)
 	}
 	return reply, nil
 }
