@@ -28,6 +28,13 @@ func candidates(d *dataset.Dataset) []candidate {
 		trees.job.Architecture.Name = model.TreesName
 		all = append(all, trees)
 	}
+	if d.LabelKind() == schemas.Numeric {
+		for i := range all {
+			all[i].job.Quantiles = []float64{.1, .9}
+			all[i].yaml += "# Each prediction comes with an 80 % prediction interval.\n" +
+				"quantiles: [0.1, 0.9]\n"
+		}
+	}
 	return all
 }
 

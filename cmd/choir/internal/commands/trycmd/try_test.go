@@ -114,7 +114,8 @@ func TestTheJobFileHasTheSettingsOfTheTrial(t *testing.T) {
 		m.Job.Name, m.Job.Model = s.Spec.Name, s.Spec.Model
 		want, err := m.Job.Spec(schema)
 		if err != nil || !bytes.Equal(s.Spec.Algorithm, want.Algorithm) ||
-			!job.HasCodec(&m.Job.Settings) {
+			!job.HasCodec(&m.Job.Settings) || fmt.Sprint(m.Job.Quantiles) != "[0.1 0.9]" ||
+			!s.Spec.Personalise {
 			t.Errorf("%s: submitted %s, tried %s: %v", m.Name, s.Spec.Algorithm,
 				want.GetAlgorithm(), err)
 		}
