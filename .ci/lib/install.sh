@@ -11,7 +11,7 @@ install_program() {
   gcc) have gcc || apt_install gcc libc6-dev ;;
   browser) have chromium || have google-chrome || apt_install chromium ;;
   systemd) have systemd-analyze || apt_install systemd ;;
-  buildah | curl | openssl | python3 | wrk) have "$1" || apt_install "$1" ;;
+  buildah | curl | openssl | python3 | sqlite3 | wrk) have "$1" || apt_install "$1" ;;
   pip) python3 -m pip --version || apt_install python3-pip ;;
   npm) have npm node || apt_install nodejs npm ;;
   python-*) install_environment "${1#python-}" ;;
@@ -23,6 +23,7 @@ install_program() {
     ;;
   wine) have wine x86_64-w64-mingw32-gcc || apt_install wine wine64 gcc-mingw-w64-x86-64-win32 ;;
   promtool) have promtool || unpack_promtool ;;
+  postgres) have_postgres || install_postgres ;;
   linters) install_linters ;;
   *) echo "no rule installs $1" && return 1 ;;
   esac
@@ -44,6 +45,17 @@ unpack_promtool() {
   once apt-get update && cd "$work" && apt-get download prometheus &&
     dpkg -x prometheus_*.deb prometheus
 }
+
+# Debian installs PostgreSQL's server programs outside the PATH.
+have_postgres() { have psql && { have initdb || compgen -G '/usr/lib/postgresql/*/bin/initdb'; }; }
+
+# install_postgres keeps the package from creating and starting a server. Tests start their own.
+install_postgres() (
+  settings=/etc/postgresql-common/createcluster.conf
+  apt_install postgresql-common && cp "$settings" "$work/createcluster.conf" || exit 1
+  trap 'cp "$work/createcluster.conf" "$settings"' EXIT
+  echo 'create_main_cluster = false' >>"$settings" && apt_install postgresql
+)
 
 ruff=0.16.9 mypy=1.20.0
 linters_dir() { echo "$cache/python/ruff-$ruff-mypy-$mypy"; }
