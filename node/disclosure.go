@@ -105,6 +105,8 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 		rows := format.Count(m.Rows[i], "row")
 		if m.Metric == "auc" {
 			rows += fmt.Sprintf(" (%d positive-negative pairs per row)", m.Weights[i])
+		} else if m.Weights[i] < m.Rows[i] {
+			rows += " in " + format.Count(m.Weights[i], "group")
 		}
 		metricTexts = append(metricTexts, fmt.Sprintf("%s on %s up to %s",
 			format.Metric(float64(m.Values[i])), rows, date(m.Days[i])))

@@ -3,10 +3,15 @@ package node
 import (
 	"slices"
 
+	"choir.example/internal/data/schemas"
+	"choir.example/model"
 	"choir.example/node/internal/livemetrics"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
+
+// trainingSample defers the use of n.live, which is created after the prediction server.
+func (n *Node) trainingSample(m *model.Model) []schemas.Row { return n.live.TrainingSample(m) }
 
 // liveMetricsCollector exports the latest live metrics of the served models to Prometheus.
 type liveMetricsCollector struct{ watch *livemetrics.Monitor }

@@ -171,7 +171,8 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
 		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RecentPredictionBytes(),
-		RequestBytes: limits.RequestBytes(), Personal: n.personalAdjuster, Encode: n.encoders.EncodeRows})
+		RequestBytes: limits.RequestBytes(), Personal: n.personalAdjuster, Encode: n.encoders.EncodeRows,
+		TrainingSample: n.trainingSample})
 	if err != nil {
 		return err
 	}

@@ -59,6 +59,9 @@ type Deps struct {
 	// Personal returns a function that converts a served release's outputs into those of its
 	// personal model. It returns nil if the release has no personal model. The field may be nil.
 	Personal func(release *model.Model) func(rows []schemas.Row, outputs []float32)
+	// TrainingSample returns some of the node's rows that a served release was trained on, for the
+	// check of training-serving skew. The field may be nil.
+	TrainingSample func(release *model.Model) []schemas.Row
 	// Encode replaces the texts in rows with the vectors that each column's text encoder produces.
 	// It returns the number of texts that were too long and were truncated. While an encoder is
 	// still being downloaded, Encode returns an error that matches fs.ErrNotExist. The field may be

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -20,7 +21,7 @@ type Asked struct {
 	Odd    map[string]float64 // fraction of unknown or out-of-range values, by column
 }
 
-// Asked returns an evenly spaced sample of the input rows for which a served release made
+// Asked returns a random sample of the input rows for which a served release made
 // predictions today. The rows come from the prediction cache. If there were fewer than `minimum`
 // requests today, yesterday's rows are included too. Days are in UTC.
 //
@@ -82,15 +83,19 @@ func (m *recentPredictions) sample(
 	each(func(p *predictionEntry) {
 		a.Requests, a.Rows, a.Last = a.Requests+1, a.Rows+int(p.count), time.Unix(0, p.at)
 	})
-	stride, seen := a.Requests/limit+1, 0
+	// Choose at random. With a fixed stride, a column that alternates between requests or between
+	// the rows of a request would look constant.
+	rng, left, wanted := rand.New(rand.NewPCG(1, 1)), a.Requests, limit
 	each(func(p *predictionEntry) {
-		seen++
-		if seen%stride != 0 {
+		left--
+		if rng.IntN(left+1) >= wanted {
 			return
 		}
+		wanted--
 		values, taken := m.values(p), min(int(p.count), max(limit/a.Requests, 1))
 		for i := range taken {
-			row := values[i*int(p.count)/taken*int(p.width):]
+			from, to := i*int(p.count)/taken, (i+1)*int(p.count)/taken
+			row := values[(from+rng.IntN(to-from))*int(p.width):]
 			for _, at := range places {
 				a.Values = append(a.Values, row[at])
 			}

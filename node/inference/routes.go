@@ -45,6 +45,7 @@ func (s *Server) routes() []route {
 		{"POST", "/v2/models/{name}/feedback", s.withModel(s.feedback)},
 		{"GET", "/v2/models/{name}/scores", s.withModel(s.describeScoring)},
 		{"POST", "/v2/models/{name}/scores", s.withModel(s.score)},
+		{"POST", "/v2/models/{name}/skew", s.withModel(s.checkSkew)},
 		{"POST", "/v2/tables/{table}/rows", s.handleRows},
 	}
 	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/drift"
 	"choir.example/internal/testutil/tier"
-	"choir.example/node/internal/drift"
 	"choir.example/node/internal/nodetest"
 )
 

@@ -19,6 +19,7 @@ type drift struct {
 	// it.
 	descriptionCounts map[string]int
 	job               string
+	inRows            bool // whether stored rows have drifted, and not only prediction requests
 }
 
 // checkColumns raises one alert for each column with suspicious values. Either the column has
@@ -26,13 +27,14 @@ type drift struct {
 // that a job computed over all nodes.
 func (a *assessor) checkColumns() {
 	byColumn := map[string]*drift{}
-	note := func(n Node, column, model, job, how string) {
+	note := func(n Node, column, model, job, how string, inRows bool) {
 		if byColumn[column] == nil {
 			byColumn[column] = &drift{descriptionCounts: map[string]int{}, job: job}
 		}
 		d := byColumn[column]
 		d.nodes, d.models = append(d.nodes, n.Name), append(d.models, model)
 		d.descriptionCounts[how]++
+		d.inRows = d.inRows || inRows
 	}
 	watched := a.watchedJobs()
 	for _, n := range a.Nodes {
@@ -43,14 +45,14 @@ func (a *assessor) checkColumns() {
 			for _, c := range m.Drifted {
 				if a.isRecent(c.Day) {
 					r, _ := a.State.Newest(m.Model)
-					note(n, c.Column, m.Model, r.Job, overview.DescribeDrift(c))
+					note(n, c.Column, m.Model, r.Job, overview.DescribeDrift(c), !c.Requests)
 				}
 			}
 		}
 		for _, c := range n.Report.GetOddColumns() {
 			old := c.SinceDay > 0 && livequality.DayOf(a.Now) > c.SinceDay+outlierAlertDays
 			if model, ok := watched[c.Job]; ok && !old {
-				note(n, c.Column, model, c.Job, c.How)
+				note(n, c.Column, model, c.Job, c.How, true)
 			}
 		}
 	}
@@ -99,6 +101,12 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 			Cure: nodeStatusHint + "; if the data source (a calling application or an export) has " +
 				"changed, for example to another unit, correct the source and replace the affected imports; " +
 				"if the values are correct, " + retrainHint(a.State.Jobs[d.job])}
+		// New rows that still resemble the training rows point to training-serving skew.
+		if !d.inRows {
+			c.Text = fmt.Sprintf("column %s of %s differs from the training rows on %s: %s", column,
+				overview.Names(d.models), overview.Nodes(d.nodes), how)
+			c.Cure = livequality.SkewHint + "; " + nodeStatusHint
+		}
 		if len(d.models) == 1 {
 			c.Model, c.Job = d.models[0], d.job
 		}

@@ -329,6 +329,17 @@ func TestAlerts(t *testing.T) {
 			w.drift(w.Nodes[1], "price", day)
 			w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "daily", Column: "price"}}
 		},
+		"warning drift: column paid of buy differs from the training rows on node n0: requests have a " +
+			"single value → if the column is known only after the outcome*--ignore": func(w *world) {
+			w.drift(w.Nodes[0], "paid", day)
+			c := w.Nodes[0].Condition.Models[0].Drifted[0]
+			c.Requests, c.How = true, "constant"
+		},
+		"warning drift: column paid of buy has drifted on 2 nodes*data source": func(w *world) {
+			w.drift(w.Nodes[0], "paid", day)
+			w.drift(w.Nodes[1], "paid", day)
+			w.Nodes[1].Condition.Models[0].Drifted[0].Requests = true
+		},
 		"warning drift: column age * node n0: 100 times larger": func(w *world) {
 			w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "gone", Column: "size"},
 				{Job: "daily", Column: "age", How: "100 times larger"}}

@@ -17,6 +17,11 @@ const (
 	MaxDrifted = 8  // maximum number of drifted columns reported for each model
 )
 
+// SkewHint is the advice for a column in which prediction requests differ from the training rows.
+const SkewHint = "if the column is known only after the outcome, predictions are worse than the " +
+	"metrics show, so retrain without it (choir try --ignore COLUMN, or --open FILE); otherwise, " +
+	"check the application that sends the requests"
+
 // DayOf returns the UTC day of t as the number of days since 1 January 1970.
 func DayOf(t time.Time) uint32 { return uint32(max(t.Unix(), 0) / (24 * 60 * 60)) }
 

@@ -52,6 +52,13 @@ func NewScore(key string, value float64, rows int64, weight float64) Score {
 	return Score{rows, weight, weight * value}
 }
 
+// InGroups returns the score for rows that form the given number of groups, such as orders. Rows of
+// one group are not independent, so the weight, from which standard errors follow, counts groups.
+func (s Score) InGroups(groups int) Score {
+	share := min(float64(groups)/float64(max(s.Rows, 1)), 1)
+	return Score{s.Rows, s.Weight * share, s.Sum * share}
+}
+
 // Plus returns the combined score of the rows in s and o.
 func (s Score) Plus(o Score) Score {
 	return Score{s.Rows + o.Rows, s.Weight + o.Weight, s.Sum + o.Sum}

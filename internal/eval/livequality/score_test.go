@@ -29,3 +29,12 @@ func TestScoresAddUp(t *testing.T) {
 		t.Errorf("RMSE %v", *v)
 	}
 }
+
+func TestWeightsCountGroups(t *testing.T) {
+	lines := NewScore("rmse", 3, 60, 60)
+	orders := lines.InGroups(6)
+	if orders.Rows != 60 || orders.Weight != 6 || math.Abs(*orders.Value("rmse")-3) > 1e-9 ||
+		orders.Sufficient() || lines.InGroups(60) != lines {
+		t.Errorf("%+v", orders)
+	}
+}

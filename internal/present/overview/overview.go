@@ -146,6 +146,6 @@ func DescribeDrift(c *choirv1.DriftedColumn) string {
 		where = "requests"
 	}
 	how := map[string]string{"missing": "more missing values", "unknown": "more unknown values",
-		"higher": "higher values", "lower": "lower values"}[c.How]
+		"higher": "higher values", "lower": "lower values", "constant": "a single value"}[c.How]
 	return where + " have " + cmp.Or(how, "a different distribution of values")
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/drift"
 	"choir.example/internal/eval/livequality"
 	"choir.example/model"
-	"choir.example/node/internal/drift"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
 )
@@ -246,6 +246,7 @@ func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 		s.Invalid = append(s.Invalid, requested.Odd[m.Schema.Columns[i].Name])
 	}
 	now := Columns{dayOf(requested.Last), true, requested.Rows, s.Enough, ref.Compare(&s, true)}
+	w.markSkew(m, &now)
 	w.updateHistory(name, func(h *history) {
 		// The prediction server discards its record of requests after a day and on restart, so only
 		// a few requests may be available. A result from too few requests must not replace a recent

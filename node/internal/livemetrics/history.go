@@ -61,7 +61,7 @@ func (h *history) saveKey() (o struct {
 	o.columns, o.withheld = len(h.Columns), h.Withheld
 	for _, of := range h.Columns {
 		for _, c := range of.Columns {
-			o.drifted += min(len(c.How), 1)
+			o.drifted += min(len(c.How), 1) + min(len(c.Skew), 1)
 		}
 	}
 	return o

@@ -142,9 +142,13 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 		// they may contain values from those rows.
 		l.reference = reference{}
 	}
+	// Return before WasAsked, which reports each request only once.
+	if start.Before(l.notBefore) {
+		return
+	}
 	changed := l.rows != rows || !l.day.Equal(today)
 	requested := start.Sub(l.requestsCompared) >= requestPollInterval && w.Server.WasAsked(name)
-	if !changed && !requested || start.Before(l.notBefore) {
+	if !changed && !requested {
 		return
 	}
 	lowpriority.Run(func() {
@@ -283,6 +287,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	}
 	if h.Release != version {
 		h.Release, h.ReleaseMark = version, h.Mark
+		h.dropOtherColumns(m.Schema)
 	}
 	h.setMetric(g.labelTask.Figures()[0])
 	h.syncImports(imports)

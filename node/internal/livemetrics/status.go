@@ -7,8 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/eval/drift"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/skew"
 	"choir.example/internal/present/format"
-	"choir.example/node/internal/drift"
 )
 
 // Quality is the report on a model's live metrics and drift for the node owner.
@@ -109,14 +111,21 @@ func (c Columns) lines(model string, all bool) []string {
 	if !c.Enough {
 		verdict = "too few rows to detect drift"
 	}
-	var lines []string
+	var lines, skewed []string
 	for _, one := range c.Columns {
+		if one.Skew != "" {
+			skewed = append(skewed, skew.Finding{Column: one.Name, How: one.Skew}.String())
+		}
 		if one.How != "" {
 			verdict = "columns have drifted from the release's training data; check the data source"
 		}
 		if all || one.How != "" || one.Unknown+one.OutOfRange >= notable {
 			lines = append(lines, "  "+describe(one))
 		}
+	}
+	if len(skewed) > 0 {
+		verdict = "requests differ from the training rows in inputs that the model relies on"
+		lines = append(lines, "  "+strings.Join(skewed, "; "), "  "+livequality.SkewHint)
 	}
 	return slices.Insert(lines, 0, fmt.Sprintf("%s: %s up to %s: %s", model, format.Count(c.Rows, noun),
 		c.Day.Format(time.DateOnly), verdict))

@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/eval/skew"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
@@ -90,7 +91,8 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 		return err
 	}
 	defer file.Close()
-	out := &predictionWriter{w: t.Out, scorer: s, asJSON: c.JSON(), buffering: size > 0}
+	out := &predictionWriter{w: t.Out, scorer: s, asJSON: c.JSON(), buffering: size > 0,
+		sampler: skew.NewSampler(s.Schema)}
 	var skipped validate.Skipped
 	g, both := errgroup.WithContext(ctx)
 	stop := context.AfterFunc(both, func() { file.Close() }) // interrupts a blocked read from a pipe
@@ -109,6 +111,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	}
 	in.warn(skipped)
 	out.warn(t)
+	out.warnOfSkew(ctx, t, in.name)
 	return c.printSummary(t, in, s)
 }
 
@@ -233,9 +236,10 @@ func rowsHint(err error, s *schemas.Schema) string {
 
 // predictionWriter scores batches and writes the rows with their predictions.
 type predictionWriter struct {
-	w      io.Writer
-	scorer *scorer
-	asJSON bool
+	w       io.Writer
+	scorer  *scorer
+	sampler *skew.Sampler
+	asJSON  bool
 	// buffering is true if the first write is delayed until maxBufferedBytes of output are pending.
 	buffering bool
 
@@ -256,6 +260,7 @@ const maxBufferedBytes = 2 << 20
 
 func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) error {
 	for b := range batches {
+		o.sampler.Add(b.values)
 		a, err := o.scorer.score(ctx, b.values)
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/skew"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
@@ -28,6 +29,7 @@ type scorer struct {
 	// customer's history.
 	unknownOwnerNote string
 	score            func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
+	checkSkew        func(ctx context.Context, sample skew.Sample) ([]skew.Finding, error)
 }
 
 func (c *Command) scoringOptions() scoring.Request {
@@ -82,6 +84,9 @@ func (c *Command) fileScorer() (*scorer, error) {
 		a.Strangers, a.Cut = unknownOwners, cut
 		return a, err
 	}
+	s.checkSkew = func(_ context.Context, sample skew.Sample) ([]skew.Finding, error) {
+		return skew.Check(m, release.Predictor(), sample, nil), nil
+	}
 	return s, nil
 }
 
@@ -92,8 +97,8 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 	s := &scorer{unknownOwnerNote: "the node stores no usable rows for these customers"}
 	var path string
 	err := c.withRetry(ctx, t, func(node *predictionClient) error {
-		path = c.modelPath(ctx, node) + "/scores"
-		return node.call(ctx, http.MethodGet, path, nil, &s.Model)
+		path = c.modelPath(ctx, node)
+		return node.call(ctx, http.MethodGet, path+"/scores", nil, &s.Model)
 	})
 	if err != nil {
 		return nil, err
@@ -111,13 +116,17 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 		var reply []byte
 		request := scoring.EncodeRequest(q, rows)
 		err := c.withRetry(ctx, t, func(node *predictionClient) (err error) {
-			reply, err = node.send(ctx, http.MethodPost, path, "application/octet-stream", request)
+			reply, err = node.send(ctx, http.MethodPost, path+"/scores", "application/octet-stream",
+				request)
 			return err
 		})
 		if err != nil {
 			return scoring.Predictions{}, err
 		}
 		return scoring.DecodePredictions(reply, len(rows))
+	}
+	s.checkSkew = func(ctx context.Context, sample skew.Sample) ([]skew.Finding, error) {
+		return c.node.checkSkew(ctx, path, s.Shared, sample)
 	}
 	return s, nil
 }

@@ -28,9 +28,11 @@ type Column struct {
 	Unknown    float64 `json:"unknown,omitempty"`      // fraction with an unknown category or id
 	OutOfRange float64 `json:"out_of_range,omitempty"` // fraction outside the schema's range
 	Drift      float64 `json:"drift,omitempty"`        // from 0 (same distribution) to 1
-	// How names the kind of drift that raised an alert: "missing", "unknown", "higher", "lower" or
-	// "shares" (changed frequencies). It is empty if the column has no alert.
+	// How names the kind of drift that raised an alert: "missing", "unknown", "higher", "lower",
+	// "constant" or "shares" (changed frequencies). It is empty if the column has no alert.
 	How string `json:"how,omitempty"`
+	// Skew is the kind of training-serving skew in prediction requests, if any; see package skew.
+	Skew string `json:"skew,omitempty"`
 }
 
 // Sample holds the rows to check for drift, converted to the release's schema. It contains only the
@@ -101,7 +103,7 @@ func (r *columnReference) bin(x float64) int {
 			return 2*at + 2
 		}
 		return 2*at + 1
-	case x >= 0 && int(x) < len(r.groups):
+	case x >= 0 && x < float64(len(r.groups)):
 		return int(r.groups[int(x)])
 	}
 	return 1

@@ -1,0 +1,53 @@
+package predictcmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/skew"
+	"choir.example/internal/predict/scoring"
+)
+
+// warnOfSkew names the important inputs that differ from the training rows throughout the file. The
+// predictions are already written, so a check that fails is only a warning.
+func (o *predictionWriter) warnOfSkew(ctx context.Context, t *cli.Terminal, name string) {
+	findings, err := o.scorer.checkSkew(ctx, o.sampler.Sample())
+	if err != nil {
+		fmt.Fprintf(t.Err, "warning: cannot compare %s with the training rows: %v\n", name, err)
+	}
+	var flags []string
+	for _, f := range findings {
+		fmt.Fprintf(t.Err, "warning: %s throughout %s, unlike in the training rows, and the model "+
+			"relies on it\n", f, name)
+		flags = append(flags, "--ignore "+cli.ShellQuote(f.Column))
+	}
+	if len(flags) > 0 {
+		fmt.Fprintf(t.Err, "hint: if a column is known only after the outcome, these predictions are "+
+			"unreliable; retrain without it: run choir try with %s, or with --open and this file. "+
+			"Otherwise check the export, unless it is meant to cover only such rows\n",
+			strings.Join(flags, " "))
+	}
+}
+
+// checkSkew asks the node to check a sample for the model at the given URL path, whose release must
+// have the given digest. An older node cannot do that, and has no findings.
+func (s *predictionClient) checkSkew(
+	ctx context.Context, path, digest string, sample skew.Sample,
+) ([]skew.Finding, error) {
+	request := scoring.EncodeRequest(scoring.Request{Model: digest}, []schemas.Row{sample.Values})
+	body, err := s.send(ctx, http.MethodPost, path+"/skew", "application/octet-stream", request)
+	if missing, ok := errors.AsType[*notFoundError](err); ok && missing.unknownPath {
+		return nil, nil
+	}
+	var reply struct{ Skewed []skew.Finding }
+	if err == nil {
+		err = json.Unmarshal(body, &reply)
+	}
+	return reply.Skewed, err
+}

@@ -1,0 +1,34 @@
+package examples
+
+import (
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// SampleUntil returns about a thousand of the training and validation rows that arrived up to the
+// given position, converted to the reader's schema. It takes runs of consecutive rows from a few
+// evenly spaced blocks, so its cost does not grow with the table. It does not encode texts.
+func (r *Reader) SampleUntil(last Mark) (sample []schemas.Row, _ error) {
+	const maxRows, maxBlocks = 1024, 16
+	blocks := r.snapshot.Blocks()
+	s := &rows{Reader: r, selection: selection{counts: make([]int32, blocks),
+		filter: filter{part: trainAndValidation, from: earliest, until: last.Arrived, raw: true}}}
+	n := min(blocks, maxBlocks)
+	for i := range n {
+		limit := (i + 1) * maxRows / n
+		err := s.read(i*blocks/n, func(row schemas.Row, _ bool) {
+			switch {
+			case len(sample) >= limit:
+			case r.terms == nil:
+				sample = append(sample, slices.Clone(row))
+			case r.terms.Into(r.converted, row):
+				sample = append(sample, slices.Clone(r.converted))
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return sample, nil
+}
