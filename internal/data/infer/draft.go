@@ -83,7 +83,7 @@ func FromReader(f readers.Format, r io.Reader, name string, how readers.CSV) (*D
 
 // FromFile is like [FromReader] but accepts options. It also tries to detect the file's encoding,
 // number format, date format, invalid cells and groups of rows. After a detection it rereads the
-// file, provided that r can seek. Later reads of the file must use the returned options (Draft.How).
+// file, provided that r can seek. Later reads must use the returned options (Draft.How).
 func FromFile(
 	f readers.Format, r io.ReadSeeker, name string, how readers.CSV, want DraftOptions,
 ) (*Draft, error) {

@@ -9,8 +9,9 @@ import (
 )
 
 // durationNames matches the names of columns that hold a length of time rather than a time of day.
-var durationNames = regexp.MustCompile(`(?i)duration|took|taken|elapsed|wait|delay|interval|spent|` +
-	`(lead|handling|response|resolution|processing|transit).?time|time.?to|dauer|时长|耗时|用时`)
+var durationNames = regexp.MustCompile(
+	`(?i)duration|took|taken|elapsed|wait|delay|interval|spent|` +
+		`(lead|handling|response|resolution|processing|transit).?time|time.?to|dauer|时长|耗时|用时`)
 
 // durationRange tracks whether all values of a column are durations such as 26:48:40.
 type durationRange struct {

@@ -44,6 +44,11 @@ func (c *collection) chooseGroup() error {
 func (c *collection) detectGroup() (name string) {
 	var bestRows int
 	var bestNamed bool
+	witnesses := map[*nodeFile][]*profile{}
+	for _, e := range c.files {
+		witnesses[e] = slices.DeleteFunc(slices.Clone(e.columns),
+			func(p *profile) bool { return !e.namesCustomers(p) && !p.isDates() })
+	}
 	for _, s := range c.columns {
 		taken := slices.ContainsFunc([]string{c.options.Label, c.options.NodesBy, c.choices.Owner,
 			c.choices.Time, c.choices.Since}, func(other string) bool { return c.column(other) == s })
@@ -53,7 +58,7 @@ func (c *collection) detectGroup() (name string) {
 			continue
 		}
 		rows, isNamed := 0, s.in[0].header.Reference
-		c.each(s, func(e *nodeFile, p *profile) { rows += e.groupedRows(p) })
+		c.each(s, func(e *nodeFile, p *profile) { rows += e.groupedRows(p, witnesses[e]) })
 		if rows > 0 && (isNamed && !bestNamed || isNamed == bestNamed && rows > bestRows) {
 			name, bestRows, bestNamed = s.name, rows, isNamed
 		}
@@ -83,8 +88,9 @@ func (p *profile) mayNameGroups() bool {
 }
 
 // groupedRows returns the number of rows that repeat an earlier value of the column, if these
-// repeats look like further lines of an order. Otherwise it returns 0.
-func (d *drafter) groupedRows(p *profile) int {
+// repeats look like further lines of an order. Otherwise it returns 0. `witnesses` holds the file's
+// columns of dates and of customers.
+func (d *drafter) groupedRows(p *profile, witnesses []*profile) int {
 	if p.unique && p.words != nil || p.words != nil && len(p.words) < minItems ||
 		2*(p.values-p.nullWords) < d.rows {
 		return 0
@@ -95,12 +101,12 @@ func (d *drafter) groupedRows(p *profile) int {
 		return 0
 	}
 	dated, together := false, false
-	for _, other := range d.columns {
+	for _, other := range witnesses {
 		switch {
 		case other == p:
 		case d.namesCustomers(other) && agreement(repeats, d.cells(other)) < minAgreement:
 			return 0
-		case other.isDates() && 2*other.values >= d.logged-len(repeats):
+		case !d.namesCustomers(other) && 2*other.values >= d.logged-len(repeats):
 			dated, together = true, together || d.shareTime(p, repeats, other)
 		}
 	}

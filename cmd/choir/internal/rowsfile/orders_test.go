@@ -69,7 +69,8 @@ func mall() string {
 
 // deliveries returns an export with several dates. One delivery date is a mistake.
 func deliveries() string {
-	return datatest.MakeCSV("order_id,customer_id,opened,promised,delivered_at,booked,birth_date,price",
+	const header = "order_id,customer_id,opened,promised,delivered_at,booked,birth_date,price"
+	return datatest.MakeCSV(header,
 		300, func(i int, r *rand.Rand) []any {
 			delivered, person := onlyIf(i < 280, placedAt(i, 50+r.IntN(200))), r.IntN(40)
 			if i == 9 {
