@@ -19,10 +19,13 @@ var ErrOtherFile = errors.New("the file has none of the columns of the labelled 
 
 // readCells calls `each` for every row of a file, with the cells of the given columns. The cell of
 // an absent column is empty. Malformed rows are skipped, because schema inference reports them.
-func readCells(file File, s *schemas.Schema, columns []*column, each func(cells []string)) error {
+// The result says which columns a table's header lacks. It is nil for JSON, which has no header.
+func readCells(
+	file File, s *schemas.Schema, columns []*column, each func(cells []string),
+) (absent []bool, err error) {
 	f, err := file.How.Open(file.Path, s)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer f.Close()
 	read := readRecords
@@ -47,9 +50,14 @@ func readCells(file File, s *schemas.Schema, columns []*column, each func(cells 
 		each(cells)
 	})
 	if err == nil && rows > 0 && !matched {
-		return fmt.Errorf("%s: %w", file.Path, ErrOtherFile)
+		return nil, fmt.Errorf("%s: %w", file.Path, ErrOtherFile)
 	}
-	return err
+	if format != readers.FormatJSONL {
+		for _, at := range fields {
+			absent = append(absent, at < 0)
+		}
+	}
+	return absent, err
 }
 
 // fieldsOf returns the position of each column in a header, or -1. It prefers exact names.

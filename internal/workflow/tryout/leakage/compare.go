@@ -82,6 +82,9 @@ func (d *difference) shareOf(rows []*row) share {
 // are none. It tries the common values that are rare in labelled rows, and then the most common
 // value alone.
 func (t *table) difference(c *column) *difference {
+	if c.absent { // not a matter of chance, however rarely the column is filled
+		return t.differenceIn(c, empty)
+	}
 	counts := make([]int, len(c.values))
 	var common []int32
 	for _, r := range t.open {

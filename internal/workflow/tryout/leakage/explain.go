@@ -14,13 +14,16 @@ func (t *table) explains(d *difference) bool {
 		return true
 	case t.differsAtTheSameTime(d):
 		return false
+	// In a file that is sorted by its label, it is the late columns that come in runs.
+	case t.time == nil && comesInRuns(t.label, t.labelled):
+		return false
 	case t.hasSimilarPeriod(d, min(len(t.open), len(t.labelled)/longPeriods)):
 		return true
 	}
 	// A month, a year or a shop's name can have a value that no labelled row has.
 	return !slices.ContainsFunc(d.values, d.column.isBlank) &&
-		(comesInRuns(d.column, t.labelled) || comesInRuns(d.column, t.byShop) ||
-			t.hasConstantPeriod(d.column))
+		(comesInRuns(d.column, t.labelled) || t.hasConstantPeriod(d.column) ||
+			comesInRuns(d.column, t.byShop) && !comesInRuns(t.label, t.byShop))
 }
 
 // A period is long if it has at least the fraction 1/longPeriods of the labelled rows.

@@ -57,7 +57,8 @@ func Review(d *infer.Draft, c Config) (*Report, error) {
 	if k := schemas.GroupIndex(d.Schema); k >= 0 {
 		r.group = d.Schema.Columns[k].Name
 	}
-	if !r.Checked {
+	// Without labelled rows there is nothing to compare, and nothing to train on either.
+	if !r.Checked || len(t.labelled) == 0 {
 		return r, nil
 	}
 	if t.time != nil && t.difference(t.time) != nil {

@@ -273,3 +273,37 @@ func TestALateKeyColumnStaysInTheKey(t *testing.T) {
 		t.Errorf("%+v", x)
 	}
 }
+
+func TestAnAbsentColumnIsLateHoweverRarelyItIsFilled(t *testing.T) {
+	rare := func(o order) any { return when(o.chance(.02), "1", "") }
+	open := strings.Replace(export(2, 20, from(0), rare), ",x", ",other", 1)
+	r := review(t, draft(t, number), Config{Files: []File{write(t, export(1, 900, from(900), rare))},
+		Open: []File{write(t, open)}})
+	if columnsOf(r.Excluded) != "x" {
+		t.Errorf("%+v", r)
+	}
+}
+
+// The refund is still empty in the newest 40 days, which does not mean that it was discontinued.
+func TestRowsWithinTheLabelDelayExplainNothing(t *testing.T) {
+	refund := func(o order) any { return when(!o.open && o.i < 1600 && o.chance(.3), "9", "") }
+	d := draft(t, number)
+	d.Schema.LabelDelay = "40d"
+	r := review(t, d, Config{Files: []File{write(t, export(1, 2000, from(2000), refund))},
+		Open: []File{write(t, strings.ReplaceAll(export(2, 200, from(0), refund), "2025", "2027"))}})
+	if columnsOf(r.Excluded) != "x" {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestAFileThatIsSortedByItsLabelHasNoCalendar(t *testing.T) {
+	text := "y,kg,x\n"
+	for i := range 600 {
+		text += fmt.Sprintf("%s,%d,%d\n", [...]string{"yes", "no", ""}[i/200], i%50, when(i < 200, 9, 0))
+	}
+	d := draft(t, number)
+	d.Schema.Columns = d.Schema.Columns[1:]
+	if r := review(t, d, Config{Files: []File{write(t, text)}}); columnsOf(r.Excluded) != "x" {
+		t.Errorf("%+v", r)
+	}
+}

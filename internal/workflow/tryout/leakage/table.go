@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"choir.example/internal/data/readers"
@@ -33,6 +34,7 @@ type column struct {
 	at      int // index in a row's values
 	values  []string
 	numbers map[string]int32
+	absent  bool // true if no file of open rows has the column
 }
 
 const empty = 0
@@ -62,21 +64,23 @@ func readTable(s *schemas.Schema, inputs []schemas.Column, c Config) (*table, er
 		t.shop = t.add(schemas.Column{Name: c.NodesBy, Kind: schemas.Category})
 	}
 	for _, file := range c.Files {
-		err := t.read(file, s, func(r *row) {
-			r.shop = cmp.Or(r.shop, file.Path)
-			if t.label.Filled || r.values[t.label.at] != empty {
-				t.labelled = append(t.labelled, r)
-			} else if len(c.Open) == 0 {
-				t.open = append(t.open, r)
-			}
-		})
+		rows, _, err := t.read(file, s)
 		if err != nil {
 			return nil, err
 		}
+		t.addShop(file.Path, rows, schemas.LabelDelay(s))
 	}
-	for _, file := range c.Open {
-		if err := t.read(file, s, func(r *row) { t.open = append(t.open, r) }); err != nil {
+	if len(c.Open) > 0 {
+		t.open = nil
+	}
+	for i, file := range c.Open {
+		rows, absent, err := t.read(file, s)
+		if err != nil {
 			return nil, err
+		}
+		t.open = append(t.open, rows...)
+		for k, own := range t.all {
+			own.absent = absent != nil && absent[k] && (i == 0 || own.absent)
 		}
 	}
 	t.byShop = slices.Clone(t.labelled)
@@ -86,19 +90,39 @@ func readTable(s *schemas.Schema, inputs []schemas.Column, c Config) (*table, er
 }
 
 func (t *table) add(c schemas.Column) *column {
-	added := &column{c, len(t.all), []string{""}, map[string]int32{"": empty}}
+	added := &column{Column: c, at: len(t.all), values: []string{""},
+		numbers: map[string]int32{"": empty}}
 	t.all = append(t.all, added)
 	return added
 }
 
-// read calls `each` for the first row of every group in a file.
-func (t *table) read(file File, s *schemas.Schema, each func(*row)) error {
+// addShop divides a shop's rows into labelled and open ones. A labelled row that is younger than
+// the label delay is neither, because it may or may not have its outcome.
+func (t *table) addShop(name string, rows []*row, delay time.Duration) {
+	var newest time.Time
+	for _, r := range rows {
+		if at := schemas.StoredTime(r.time); at.After(newest) {
+			newest = at
+		}
+	}
+	for _, r := range rows {
+		r.shop = cmp.Or(r.shop, name)
+		if !t.label.Filled && r.values[t.label.at] == empty {
+			t.open = append(t.open, r)
+		} else if newest.Sub(schemas.StoredTime(r.time)) >= delay {
+			t.labelled = append(t.labelled, r)
+		}
+	}
+}
+
+// read returns the first row of every group in a file. See readCells for `absent`.
+func (t *table) read(file File, s *schemas.Schema) (rows []*row, absent []bool, err error) {
 	probes := make([]*parse.Probe, len(t.all))
 	for k := range probes {
 		probes[k] = readers.NewParser(file.How).NewProbe(false)
 	}
 	seen := map[[2]string]bool{}
-	return readCells(file, s, t.all, func(cells []string) {
+	absent, err = readCells(file, s, t.all, func(cells []string) {
 		r := &row{values: make([]int32, len(cells)), time: math.NaN()}
 		if t.time != nil {
 			r.time = timeOf(probes[t.time.at], cells[t.time.at])
@@ -119,8 +143,9 @@ func (t *table) read(file File, s *schemas.Schema, each func(*row)) error {
 			}
 			seen[key] = true
 		}
-		each(r)
+		rows = append(rows, r)
 	})
+	return rows, absent, err
 }
 
 // Dates are reduced to these values. A date before the row's time is a placeholder such as
