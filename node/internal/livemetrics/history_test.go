@@ -1,9 +1,11 @@
 package livemetrics
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"choir.example/internal/eval/drift"
 	"choir.example/internal/eval/livequality"
 	"choir.example/node/internal/examples"
 )
@@ -48,5 +50,16 @@ func TestMetricsHaveFiftyOutcomesOfTheirOwn(t *testing.T) {
 	add(4, 1, 1)
 	if len(h.Points) != 2 || h.Points[0].Score.Rows != 80 || h.Points[1].Score.Rows != 100 {
 		t.Errorf("%+v", h.Points)
+	}
+}
+
+func TestSkewIsReportedBeforeOtherDrift(t *testing.T) {
+	now := time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
+	columns := append(slices.Repeat([]drift.Column{{Name: "other", Drift: 1, How: "missing"}}, 20),
+		drift.Column{Name: "late", Drift: .5, How: "constant", Skew: "constant"})
+	w := &Monitor{Deps: Deps{Now: func() time.Time { return now }}, byModel: map[string]history{
+		"m": {Columns: []Columns{{Day: now, Requests: true, Columns: columns}}}}}
+	if got := w.Condition("m").Drifted; len(got) != livequality.MaxDrifted || got[0].Column != "late" {
+		t.Errorf("%v", got)
 	}
 }

@@ -72,16 +72,24 @@ func (w *Monitor) Condition(name string) *choirv1.ModelCondition {
 		livequality.AddPoint(m, livequality.DayOf(f.Day), f.Score)
 		m.Release = f.Release
 	}
+	// Skewed inputs come first, so that drift in unimportant columns cannot displace them.
+	var skewed []*choirv1.DriftedColumn
 	for _, of := range h.newestColumns(w.Now()) {
 		for _, c := range of.Columns {
-			if c.How != "" {
-				m.Drifted = append(m.Drifted, &choirv1.DriftedColumn{Column: c.Name, Requests: of.Requests,
-					How: c.How, Percent: 10 * uint32(math.Round(10*c.Drift)), Day: livequality.DayOf(of.Day)})
+			d := &choirv1.DriftedColumn{Column: c.Name, Requests: of.Requests, How: c.How,
+				Percent: 10 * uint32(math.Round(10*c.Drift)), Day: livequality.DayOf(of.Day)}
+			switch {
+			case c.How == "":
+			case c.Skew != "":
+				skewed = append(skewed, d)
+			default:
+				m.Drifted = append(m.Drifted, d)
 			}
 		}
 	}
 	slices.SortStableFunc(m.Drifted,
 		func(a, b *choirv1.DriftedColumn) int { return cmp.Compare(b.Percent, a.Percent) })
+	m.Drifted = append(skewed, m.Drifted...)
 	m.Drifted = m.Drifted[:min(len(m.Drifted), livequality.MaxDrifted)]
 	return m
 }
