@@ -39,7 +39,8 @@ func (rs *Rounds) allSupport(
 	ctx context.Context, s *state.State, j *state.Job, plan *choirv1.OpenRound, f protocol.Feature,
 ) bool {
 	all := rs.survey(ctx, s, j, j.MustSpec())
-	older := slices.DeleteFunc(s.NodeNames(), func(node string) bool { return f.In(all[node].Protocol) })
+	older := slices.DeleteFunc(s.NodeNames(),
+		func(node string) bool { return f.In(all[node].Protocol) })
 	for i, bits := range bitmap(s.NodeNames(), older) {
 		if i < len(plan.Available) && plan.Available[i]&bits != 0 {
 			return false

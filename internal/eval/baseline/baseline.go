@@ -99,7 +99,7 @@ func pooledPopularity(labels []int64) int64 {
 	slices.Sort(counts)
 	slices.Reverse(counts)
 	for _, n := range counts[:min(len(counts), topRanks)] {
-		// Without the row itself, the item has n-1 rows. Count the items that have at least as many.
+		// Without the row itself, the item has n-1 rows. Count the items with at least as many.
 		rank := slices.IndexFunc(counts, func(other int64) bool { return other < n-1 })
 		if rank < 0 {
 			rank = len(counts)

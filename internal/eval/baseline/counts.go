@@ -118,7 +118,7 @@ func (c *Counter) AddTraining(rows []schemas.Row) {
 	}
 }
 
-// Add adds validation rows. `has` is empty, or lists the items that each row's customer already had.
+// Add adds validation rows. `has` is empty, or lists the items of each row's customer.
 func (c *Counter) Add(rows []schemas.Row, has [][]int32) {
 	evaluated := int64(len(rows))
 	if c.Recommends() {

@@ -135,7 +135,7 @@ func (j Job) Distances(candidates int) gate.Layout {
 
 // reviewScalars describes and validates the scalar values that a node sends in an evaluation round.
 // The first values compare several models (see WithReview). The next values measure how much the
-// variants of a release differ in their predictions. Any remaining values are the baseline's counts.
+// variants of a release differ in their predictions. The rest are the baseline's counts.
 type reviewScalars struct {
 	review    review.Layout
 	distances gate.Layout

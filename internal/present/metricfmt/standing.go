@@ -89,7 +89,7 @@ func (s Standing) Warning() (text, fix string) {
 	return s.Baseline.Reason, s.Baseline.fix
 }
 
-// Summary returns a line for the validation metric and one for the backtest, each with its baseline.
+// Summary returns a line each for the validation metric and the backtest, with their baselines.
 func (s Standing) Summary() (lines []string) {
 	b := s.Baseline
 	if b == nil {
@@ -131,7 +131,8 @@ func versus(title string, value float64, rows string, baseline float64) string {
 
 // titleOf returns the display name of the metric with the given key.
 func titleOf(key string) string {
-	for _, kind := range []schemas.Kind{schemas.Boolean, schemas.Category, schemas.Numeric, schemas.ID} {
+	kinds := []schemas.Kind{schemas.Boolean, schemas.Category, schemas.Numeric, schemas.ID}
+	for _, kind := range kinds {
 		for _, f := range task.ByKind(kind).Figures() {
 			if f.Key == key {
 				return f.Title

@@ -87,8 +87,8 @@ func (l *exclusionCounter) add(row schemas.Row) {
 // finish adds the unlisted values of open columns to the counts. Call it after the last row.
 //
 // A draft leaves out rare values on purpose, and marks their column as open. Such values are
-// therefore not counted, unless together they fill most rows. A value is rare if it is in fewer than
-// 30 rows or 1 % of the rows. In a small table, a tenth of the rows is enough.
+// therefore not counted, unless together they fill most rows. A value is rare if it is in fewer
+// than 30 rows or 1 % of the rows. In a small table, a tenth of the rows is frequent enough.
 func (l *exclusionCounter) finish() {
 	frequent := max(5, min(30, l.rows/10), l.rows/100)
 	for _, d := range l.mismatches {
