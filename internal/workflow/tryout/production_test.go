@@ -2,6 +2,7 @@ package tryout
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -90,13 +91,32 @@ func reportedAndReal(t *testing.T, seed uint64, weight float64) (test, validatio
 		}
 		sums.Add(m.score(rows, nil, predict).sums)
 	}
-	validation = math.NaN()
-	for _, v := range m.federatedCurve {
-		if v.Round == m.ReleasedRound {
-			validation = *v.Value
+	later = float64(task.Values(m.task, &sums)[0]) / 1e6
+	return m.Federated.primary(), releaseMetric(t, c, m.candidate), later
+}
+
+// releaseMetric trains the chosen job, and returns the validation metric of its release. Real nodes
+// do not draw the validation rows on which the job was chosen, so it splits the rows again.
+func releaseMetric(t *testing.T, c Config, chosen candidate) float64 {
+	c.Seed += 1000
+	f, err := loadFleet(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	job, err := newTrial(c, f, chosen)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := job.runFederation(t.Context(), withNodeColumn(job.data, f.nodes)); err != nil {
+		t.Fatal(err)
+	}
+	released := cmp.Or(job.federated.ReleasedRound, job.federated.Rounds)
+	for _, v := range job.federated.Validation {
+		if v.Round == released {
+			return *v.Value
 		}
 	}
-	return m.Federated.primary(), validation, float64(task.Values(m.task, &sums)[0]) / 1e6
+	return math.NaN()
 }
 
 func TestReportedMetricsHoldOnLaterOpenOrders(t *testing.T) {
