@@ -19,8 +19,8 @@ func (r *Result) BacktestKey() []byte {
 	if _, err := time.Parse(time.DateOnly, day); err == nil {
 		from = fmt.Sprintf(", from: %q", day)
 	}
-	const text = `# Result of choir try on rows that are later than those it trained on. choir status shows it beside
-# the validation metric, which comes from a random split. It does not affect training.
+	const text = `# Result of choir try on rows that are later than those it trained on. choir status
+# shows it beside the validation metric, which comes from a random split.
 backtest: {metric: %q, value: %f, baseline: %f, rows: %d%s}
 `
 	return fmt.Appendf(nil, text, r.Metric, value, baseline, r.Rows.Test, from)

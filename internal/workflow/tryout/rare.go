@@ -49,6 +49,6 @@ func (r *Result) RareClassNote() string {
 	}
 	accuracy := func(f Metrics) float64 { return float64(f.values[len(f.values)-1]) / 1e6 }
 	own, baseline := format.MetricPair(accuracy(r.BestModel.Federated), accuracy(r.Baseline))
-	return fmt.Sprintf("Models are compared by cross entropy, because accuracy hides the label's rare "+
-		"classes. Accuracy is %s for the federated model and %s for the baseline.", own, baseline)
+	return fmt.Sprintf("Models are compared by cross entropy, because accuracy hides the label's "+
+		"rare classes. Accuracy is %s for the federated model and %s for the baseline.", own, baseline)
 }

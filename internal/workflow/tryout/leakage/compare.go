@@ -48,7 +48,7 @@ func (t *table) significant(a, b share, comparisons float64) bool {
 	return evidence(a, b) >= math.Log(comparisons*float64(len(t.inputs))/falseAlarms)
 }
 
-// farAbove reports whether share a is significantly higher than b, with minOddsRatio times its odds.
+// farAbove reports whether a is significantly higher than b, with minOddsRatio times its odds.
 func (t *table) farAbove(a, b share) bool {
 	return a.hits*(b.rows-b.hits) >= minOddsRatio*b.hits*(a.rows-a.hits) && t.significant(a, b, 1)
 }

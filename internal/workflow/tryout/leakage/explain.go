@@ -53,8 +53,8 @@ func (d *difference) resemblesOpen(rate float64) bool {
 	return d.open.rate()-rate <= (d.open.rate()-d.labelled.rate())/4
 }
 
-// followsShop reports whether the open rows resemble the labelled rows of their own shops. Open rows
-// whose shop is unknown may come from any one shop.
+// followsShop reports whether the open rows resemble the labelled rows of their own shops. Open
+// rows whose shop is unknown may come from any one shop.
 func (t *table) followsShop(d *difference) bool {
 	shops := map[string]share{}
 	for _, r := range t.labelled {

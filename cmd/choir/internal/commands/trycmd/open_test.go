@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -79,4 +80,43 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 	stdout, stderr = try(&Command{})
 	want(stderr, "no open rows to check; pass --open FILE")
 	want(stdout, "no open rows to check; pass --open FILE")
+}
+
+// Undelivered orders have the promised date, but often no date of dispatch. One shop spells the
+// promised date's name differently.
+func TestOnlyDatesThatOpenOrdersHaveBecomeInputs(t *testing.T) {
+	t.Chdir(t.TempDir())
+	rng := rand.New(rand.NewPCG(1, 2))
+	for name, promised := range map[string]string{"a.csv": "promised_at", "b.csv": "Promised At"} {
+		text := "ordered_at,sent_at,delivered_at," + promised + ",kg\n"
+		for i := range 200 {
+			day := func(after int) string {
+				return time.Date(2025, 3, 1+i+after, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
+			}
+			sent, delivered := day(1+rng.IntN(2)), day(3+rng.IntN(9))
+			if i%10 == 0 {
+				sent, delivered = [...]string{sent, "", ""}[i%3], ""
+			}
+			text += fmt.Sprintf("%s,%s,%s,%s,%d\n", day(0), sent, delivered, day(5+rng.IntN(9)), i%37)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := &Command{Files: []string{"a.csv", "b.csv"}, Label: "delivered_at"}
+	c.Since = "ordered_at"
+	terminal := &cli.Terminal{Out: io.Discard, Err: io.Discard}
+	shops, err := c.findShops(terminal)
+	if err != nil {
+		t.Fatal(err)
+	}
+	chain, r, err := c.draft(terminal, shops, rowsfile.NewOutput("shops", "out", "", false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	promised := chain.Schema.Columns[len(chain.Schema.Columns)-1]
+	if len(r.Excluded) != 1 || r.Excluded[0].Column != "sent_at" || promised.Name != "promised_at" ||
+		len(promised.Aliases) != 1 || len(chain.Schema.Ignore) != 1 {
+		t.Errorf("%+v\n%s", r, chain.Text)
+	}
 }
