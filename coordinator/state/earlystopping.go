@@ -90,6 +90,13 @@ func comparesRounds(spec *choirv1.JobSpec) bool {
 	return spec.Patience > 0 || jobspec.ReleasesBest(spec)
 }
 
+// stopRule returns the rule by which the round's evaluations are compared.
+func (r *Round) stopRule(spec *choirv1.JobSpec) stopping.Rule {
+	rule := jobspec.StopRule(spec)
+	rule.TrustsAnyAUC = !protocol.LossNearChance.In(r.Protocol)
+	return rule
+}
+
 // compareRound is called when a training round closes. It compares the model that the round
 // evaluated with the best earlier model, and updates j.Best. It uses only integers from the Raft
 // log, so all replicas reach the same result.
@@ -108,7 +115,7 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetE
 	latest, best := e.point(labelTask, j.Trained), j.Best.Evaluation.point(labelTask, j.Best.Round)
 	best.Rarest = j.Best.Rarest
 	latest.Sets, best.Sets = lossesOf(r, sets), j.Best.Sets
-	better, comparable := jobspec.StopRule(spec).Compare(labelTask, latest, best)
+	better, comparable := r.stopRule(spec).Compare(labelTask, latest, best)
 	if !comparable {
 		return
 	}
@@ -212,7 +219,7 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	switch {
 	case !jobspec.ReleasesBest(spec) || at <= 0:
 		return Contender{j.Trained, ids, evaluations}, served, true
-	case jobspec.StopRule(spec).Better(labelTask, evaluations[at].point(labelTask, j.Best.Round),
+	case r.stopRule(spec).Better(labelTask, evaluations[at].point(labelTask, j.Best.Round),
 		evaluations[0].point(labelTask, j.Trained)):
 		return Contender{j.Best.Round, ids[at:], evaluations[at:]}, served, true
 	}

@@ -198,6 +198,8 @@ const (
 	//
 	// OrderExports adds derived columns, groups of rows and the label delay to schemas.
 	OrderExports Feature = V5
+	// LossNearChance chooses a job's best round by its loss while no AUC is clearly above 0.5.
+	LossNearChance Feature = V5
 
 	// Evaluation
 	//

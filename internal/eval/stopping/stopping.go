@@ -25,6 +25,9 @@ type Rule struct {
 	// millionths. A value of 0 means that any gain in the primary metric counts and the loss is
 	// ignored. In that case, training ends when Patience rounds have passed since the best round.
 	MinGain uint32
+	// TrustsAnyAUC makes Better compare AUCs even if both may be due to chance. Rounds before
+	// protocol 5 did so.
+	TrustsAnyAUC bool
 }
 
 // Point is the evaluation of one round's model, summed over nodes.
@@ -52,9 +55,12 @@ func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Poi
 }
 
 // Better reports whether evaluation a shows a better model than evaluation b, according to the
-// primary metric. If MinGain is set, two more rules apply. First, an evaluation wins if it covers
-// more than twice as many examples as the other. Second, if the primary metrics are so close that a
-// single example could explain the difference, the lower loss wins.
+// primary metric. If MinGain is set, more rules apply:
+//
+//   - An evaluation wins if it covers more than twice as many examples as the other.
+//   - If a single example could explain the difference in the primary metric, the lower loss wins.
+//   - If neither AUC is clearly above 0.5, the lower loss wins. Choosing the luckiest of many
+//     rounds would make a model that only guesses report an AUC that later rows do not confirm.
 func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	if r.MinGain == 0 || a.Examples == 0 || b.Examples == 0 {
 		return task.Better(labelTask, a.Values, b.Values)
@@ -67,13 +73,23 @@ func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 		n = a.Rarest
 	}
 	first, loss := metricsOf(labelTask)
-	if first.known(a) && first.known(b) {
+	if first.known(a) && first.known(b) && (r.TrustsAnyAUC || !a.nearChance() || !b.nearChance()) {
 		x, y := first.signed(a), first.signed(b)
 		if abs(x-y) > max(abs(x), abs(y))/n {
 			return x > y
 		}
 	}
 	return loss.signed(a) > loss.signed(b)
+}
+
+// nearChance reports whether the point has an AUC that is less than four standard errors above 0.5.
+// The margin is wide because many rounds are compared, and because rows may be correlated. Under
+// random guessing, the AUC has a variance of about (yes+no) / (12·yes·no).
+func (p Point) nearChance() bool {
+	const margin = 4
+	rare := min(p.Rarest, 1<<24)               // the limit prevents overflow
+	lead := max(p.Values[0]-500_000, 0) / 1000 // in thousandths
+	return rare > 0 && 12*lead*lead*(rare-rare*rare/p.Examples) < margin*margin*1000*1000
 }
 
 // Ends reports whether training should stop. `curve` holds the evaluation of each round so far.

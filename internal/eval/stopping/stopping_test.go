@@ -137,3 +137,24 @@ func TestNoteNamesMetricsAndFix(t *testing.T) {
 		t.Errorf("%q, want %q", note, want)
 	}
 }
+
+func TestTheLossDecidesWhileAUCsMayBeLuck(t *testing.T) {
+	with := func(positives int64, auc, loss float64) Point {
+		p := point(1, 1000, auc, loss)
+		p.Rarest = positives
+		return p
+	}
+	earlier := usual
+	earlier.TrustsAnyAUC = true
+	// With 300 positives among 1,000 rows, the standard error is 0.02.
+	modest, lucky, good := with(300, .51, .61), with(300, .57, .65), with(300, .59, .65)
+	if !usual.Better(labelTask, modest, lucky) || usual.Better(labelTask, lucky, modest) {
+		t.Error("an AUC within four standard errors of 0.5 beat a lower loss")
+	}
+	if !usual.Better(labelTask, good, modest) || usual.Better(labelTask, modest, good) {
+		t.Error("an AUC that is clearly above 0.5 lost")
+	}
+	if !earlier.Better(labelTask, lucky, modest) || !exact.Better(labelTask, lucky, modest) {
+		t.Error("the rules of earlier protocols changed")
+	}
+}
