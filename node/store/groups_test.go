@@ -185,7 +185,8 @@ func TestAGroupHasOneOwner(t *testing.T) {
 	// The stored rows may have inherited values for as long as they exist.
 	must(t, s.SetSchema(linesSchema(t, orderGroup, keyedID, "")))
 	stored := s.HasInherited()
-	if deleteAll(t, s); !stored || s.HasInherited() {
+	deleteAll(t, s)
+	if !stored || s.HasInherited() {
 		t.Errorf("inherited: %v with rows, %v without", stored, s.HasInherited())
 	}
 }

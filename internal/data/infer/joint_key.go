@@ -47,7 +47,8 @@ var (
 // none, the schema gets no key. It returns an error if the files cannot be imported even without a
 // key.
 func (c *collection) setKey(all *drafter, out *Draft) error {
-	if out.Key = nil; c.choices.Key != nil {
+	out.Key = nil
+	if c.choices.Key != nil {
 		return c.setChosenKey(out)
 	}
 	for _, key := range c.keys(all, out.Schema) {

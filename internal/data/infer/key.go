@@ -133,7 +133,8 @@ func (d *drafter) likeliestCustomer(candidates []*profile) *profile {
 	when := d.timeColumn()
 	rank := func(p *profile) (rank int) {
 		for _, good := range []bool{when == nil || d.spansTimes(p, when), p.header.ID, p.isLogin()} {
-			if rank *= 2; good {
+			rank *= 2
+			if good {
 				rank++
 			}
 		}

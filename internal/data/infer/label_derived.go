@@ -89,7 +89,8 @@ func (p *profile) findValues(list string) (values []string, missing string) {
 		if at < 0 && strings.TrimSpace(parts[0]) != "" {
 			return nil, strings.TrimSpace(parts[0])
 		}
-		if parts = parts[n:]; at >= 0 && !slices.Contains(values, words[at]) {
+		parts = parts[n:]
+		if at >= 0 && !slices.Contains(values, words[at]) {
 			values = append(values, words[at])
 		}
 	}

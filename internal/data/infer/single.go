@@ -31,7 +31,8 @@ func (c *collection) suggestIdentity(all *drafter, out *Draft) error {
 		if err != nil {
 			return err
 		}
-		if out.Owner = ""; owner != nil {
+		out.Owner = ""
+		if owner != nil {
 			c.setOwner(out, owner)
 		}
 	}

@@ -154,7 +154,8 @@ func TestDerivedColumnsInFiles(t *testing.T) {
 			text: `{"n":1}` + "\n" + `{"n":1,"x":"today"}`, want: "[1]"},
 	} {
 		s := derivedLabel(t, c.column)
-		if s.Grow = c.grow; c.grow {
+		s.Grow = c.grow
+		if c.grow {
 			c.how.Growth = growth.New(s)
 		}
 		values, err := firstValues(s, c.text, c.how)

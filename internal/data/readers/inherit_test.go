@@ -32,7 +32,8 @@ func asJSONLines(csv string) string {
 			continue
 		}
 		for i, cell := range cells {
-			if object[names[i]] = cell; cell == "" {
+			object[names[i]] = cell
+			if cell == "" {
 				object[names[i]] = nil
 			}
 		}

@@ -38,7 +38,8 @@ func TestRowsArriveAfterTheirLabelDelay(t *testing.T) {
 		arrived := 0
 		for node := range f.nodes {
 			for _, r := range p.arriving(node) {
-				if arrived++; !strings.HasPrefix(r[0], f.periods[i-2].Name) {
+				arrived++
+				if !strings.HasPrefix(r[0], f.periods[i-2].Name) {
 					t.Fatalf("a row of %s arrives on %s", r[0], p.Name)
 				}
 				if other, known := nodeOf[r[1]]; known && other != node {

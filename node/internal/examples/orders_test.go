@@ -37,7 +37,8 @@ func (d *diary) export(part store.Part, ages map[int]int) {
 
 func wantLines(t *testing.T, what string, got []int, want ...int) {
 	t.Helper()
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("%s: lines %v, want %v", what, got, want)
 	}
 }

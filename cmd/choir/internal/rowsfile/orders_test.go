@@ -202,7 +202,8 @@ func (c draftCase) check(t *testing.T, joint bool) {
 func checkDrafts(t *testing.T, cases map[string]draftCase) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			if c.check(t, true); !c.jointOnly && c.schema == "" {
+			c.check(t, true)
+			if !c.jointOnly && c.schema == "" {
 				c.check(t, false)
 			}
 		})

@@ -42,7 +42,8 @@ func readCells(
 			matched = matched || slices.Max(fields) >= 0
 		}
 		for k, at := range fields {
-			if cells[k] = ""; at >= 0 {
+			cells[k] = ""
+			if at >= 0 {
 				cells[k] = strings.TrimSpace(texts[at])
 			}
 		}

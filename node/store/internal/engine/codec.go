@@ -101,7 +101,8 @@ func (b *Batch) appendOptionalMeta(out []byte) []byte {
 	}
 	out[flags] |= hasMaturity
 	for i, m := range b.Meta {
-		if b.column[i] = float64(m.Matured); m.Waiting {
+		b.column[i] = float64(m.Matured)
+		if m.Waiting {
 			b.column[i] = float64(^m.Matured)
 		}
 	}

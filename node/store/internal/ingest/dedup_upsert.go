@@ -320,7 +320,8 @@ func (u *upsert) replace(newKeys bool) error {
 			if u.replaced != nil {
 				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}
-			if m := &rows.Meta[r.i]; newKeys {
+			m := &rows.Meta[r.i]
+			if newKeys {
 				key, _ := table.RowKey(u.keys, r.row)
 				err = u.index.Note(key, place, m.FirstSeen)
 				u.report.Repeat(r.row, m, now)

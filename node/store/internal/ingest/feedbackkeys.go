@@ -134,7 +134,8 @@ func (f *feedbackKeys) elsewhere(
 		}
 		taken.Before = append(taken.Before, slices.Clone(row))
 		row[at] = label
-		if f.report.Repeat(row, m, f.now); m.Waiting {
+		f.report.Repeat(row, m, f.now)
+		if m.Waiting {
 			taken.Waiting++
 		}
 		taken.After, taken.Corrected = append(taken.After, slices.Clone(row)), taken.Corrected+1

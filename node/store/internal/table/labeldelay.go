@@ -106,7 +106,8 @@ func CountWaiting(
 	maturity := schemas.NewMaturity(schema)
 	var rows engine.Rows
 	for _, b := range withWaiting(blocks) {
-		if w.Rows += b.Waiting(); read(b, &rows) != nil {
+		w.Rows += b.Waiting()
+		if read(b, &rows) != nil {
 			continue
 		}
 		for i, m := range rows.Meta {

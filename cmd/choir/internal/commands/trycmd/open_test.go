@@ -23,7 +23,8 @@ func writeOrders(t *testing.T) {
 	closed, open := "at,kg,parcel,fee,rating\n", "at;kg;fee;St\xe4dte\n"
 	for i := range 240 {
 		at := time.Date(2025, 3, 1+i/2, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
-		if kg := rng.IntN(9); i < 200 {
+		kg := rng.IntN(9)
+		if i < 200 {
 			closed += fmt.Sprintf("%s,%d.5,%s,%d.25,%s\n", at, kg, [...]string{"early", "late"}[rng.IntN(2)],
 				rng.IntN(40), [...]string{"angry", "happy"}[min(1, kg/4)])
 		} else {
