@@ -64,11 +64,7 @@ func (rs *Rounds) publicBaseline(
 	if baseline.Len(p.Schema) == 0 {
 		return baseline.Measure(p.Schema, e, nil).Message(), nil
 	}
-	schema, err := schemas.ParseSchema(p.spec.Schema)
-	if err != nil {
-		return nil, err
-	}
-	rows, err := rs.publicRows(ctx, "validation", schema, p.spec, p.spec.Validation)
+	schema, rows, err := rs.validationRows(ctx, p)
 	if err != nil {
 		return nil, err
 	}

@@ -124,11 +124,7 @@ func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (
 		m.Schema.Digest() != p.Schema.Digest() {
 		return 0, nil
 	}
-	schema, err := schemas.ParseSchema(p.spec.Schema)
-	if err != nil {
-		return 0, err
-	}
-	rows, err := rs.publicRows(ctx, "validation", schema, p.spec, p.spec.Validation)
+	_, rows, err := rs.validationRows(ctx, p)
 	if err != nil {
 		return 0, err
 	}
@@ -170,11 +166,7 @@ func (rs *Rounds) publicEvaluator(
 			return task.Evaluate(t, predictor, m.Network.Outputs(), x, y), nil
 		}, nil
 	}
-	schema, err := schemas.ParseSchema(p.spec.Schema)
-	if err != nil {
-		return nil, err
-	}
-	rows, err := rs.publicRows(ctx, "validation", schema, p.spec, p.spec.Validation)
+	schema, rows, err := rs.validationRows(ctx, p)
 	if err != nil {
 		return nil, err
 	}

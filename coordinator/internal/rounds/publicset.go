@@ -112,6 +112,18 @@ func (rs *Rounds) publicRows(
 	return rows, rs.putVectors(ctx, spec, state.Digest(id), schema, rows)
 }
 
+// validationRows returns a job's public validation rows, and the schema that they conform to.
+func (rs *Rounds) validationRows(
+	ctx context.Context, p *ParsedJob,
+) (*schemas.Schema, []schemas.Row, error) {
+	schema, err := schemas.ParseSchema(p.spec.Schema)
+	if err != nil {
+		return nil, nil, err
+	}
+	rows, err := rs.publicRows(ctx, "validation", schema, p.spec, p.spec.Validation)
+	return schema, rows, err
+}
+
 // publicExamples returns a job's public rows as model inputs and labels, or nil if the job has no
 // public set.
 func (rs *Rounds) publicExamples(

@@ -34,6 +34,16 @@ func (m *Maturity) Due(row Row) int64 {
 	return at.Unix() + m.delay
 }
 
+// FillTime gives a row without a time the time `at`, so that its delay can end. It reports whether
+// it changed the row. It does nothing if m is nil.
+func (m *Maturity) FillTime(row Row, at int64) bool {
+	if m == nil || m.Due(row) != math.MaxInt64 {
+		return false
+	}
+	row[m.time] = float64(at)
+	return true
+}
+
 // Mature reports whether the row has a label that is final if it was reported at the given time.
 func (m *Maturity) Mature(row Row, reported int64) bool {
 	return m.Labelled(row) && m.Due(row) <= reported
@@ -53,13 +63,3 @@ func (m *Maturity) Newest(newest int64, row Row, now int64) int64 {
 // CheckStored is like Schema.Check, for a row of a table. If the schema has a label delay, the row
 // may lack its label.
 func CheckStored(s *Schema, r Row) error { return s.check(r, s.LabelDelay == "") }
-
-// GroupKeys returns Keys that hash a row's group, or nil if the schema has no group column.
-func GroupKeys(s *Schema) *Keys {
-	k := GroupIndex(s)
-	if k < 0 {
-		return nil
-	}
-	from, to := s.Place(s.Columns[k].Name)
-	return &Keys{[]keyColumn{{&s.Columns[k], from, to}}}
-}

@@ -82,24 +82,19 @@ type Counter struct {
 	stats   *schemas.Statistics
 	// popularity holds a recommender's score for each item: its number of training rows.
 	popularity scores
-	groups     *schemas.Keys // nil without a group column
+	groups     *schemas.GroupCounter
 	seen       map[groupClass]bool
 }
 
-// groupClass identifies the rows of one class in a group. The class anyClass stands for all rows.
-type groupClass struct {
-	group [16]byte
-	class int
-}
-
-const anyClass = -1
+// groupClass identifies the rows of one class in a group.
+type groupClass struct{ group, class int }
 
 // NewCounter returns a Counter for a model's task and statistics. Len must be positive for the
 // model's schema.
 func NewCounter(t task.Task, stats *schemas.Statistics) *Counter {
 	s := stats.Schema()
 	c := &Counter{scalars: make([]int64, Len(s)), task: t, stats: stats,
-		groups: schemas.GroupKeys(s), seen: map[groupClass]bool{}}
+		groups: schemas.NewGroupCounter(s), seen: map[groupClass]bool{}}
 	c.counts = countsIn(s, c.scalars)
 	if len(c.ranks) > 0 {
 		c.popularity = make(scores, s.Classes())
@@ -139,28 +134,12 @@ func (c *Counter) Add(rows []schemas.Row, has [][]int32) {
 		if len(c.labels) > 0 {
 			c.labels[class]++
 		}
-		if c.isFirst(row, anyClass) {
-			c.header[atGroups]++
-		}
-		if len(c.classGroups) > 0 && c.isFirst(row, class) {
+		if key := (groupClass{c.groups.Add(row), class}); len(c.classGroups) > 0 && !c.seen[key] {
+			c.seen[key] = true
 			c.classGroups[class]++
 		}
 	}
-}
-
-// isFirst reports whether a row is the first of a class in its group. A row without a group is a
-// group of its own.
-func (c *Counter) isFirst(row schemas.Row, class int) bool {
-	if c.groups == nil {
-		return true
-	}
-	group, ok := c.groups.Of(row)
-	if !ok {
-		return true
-	}
-	first := !c.seen[groupClass{group, class}]
-	c.seen[groupClass{group, class}] = true
-	return first
+	c.header[atGroups] = int64(c.groups.Count())
 }
 
 // Scalars returns the counts as integers that can be summed over nodes.

@@ -49,14 +49,13 @@ func isTime(c schemas.Column) bool { return c.Kind == schemas.Time }
 
 // pairs returns each row that is close to the previous row, but not in its group.
 func (o *ownSample) pairs(isClose func(a, b schemas.Row) bool) (all []int) {
-	group := -1
-	if i := schemas.GroupIndex(o.schema); i >= 0 {
-		group, _ = o.schema.Place(o.schema.Columns[i].Name)
-	}
-	for i := 1; i < len(o.rows); i++ {
-		if a, b := o.rows[i-1], o.rows[i]; isClose(a, b) && (group < 0 || a[group] != b[group]) {
+	groups, previous := schemas.NewGroupCounter(o.schema), 0
+	for i, row := range o.rows {
+		group := groups.Add(row)
+		if group != previous && isClose(o.rows[i-1], row) {
 			all = append(all, i)
 		}
+		previous = group
 	}
 	return all
 }

@@ -43,21 +43,21 @@ const (
 // measurement holds a model's metric and per-row losses on a set of rows.
 type measurement struct {
 	metric    task.Figure
-	value     *float64     // nil if the metric is undefined on these rows
-	losses    []float32    // losses of the first maxRows rows
-	groups    groupNumbers // the groups of those rows
+	value     *float64  // nil if the metric is undefined on these rows
+	losses    []float32 // losses of the first maxRows rows
+	groups    []int     // the number of each such row's group
 	minEffect eval.MinEffect
 }
 
 // measure evaluates a model on the reader's validation rows.
 func measure(m *model.Model, loss *review.Loss, from *examples.Reader) (r measurement, _ error) {
 	var sum model.Evaluation
-	group := groupOf(m.Schema)
+	groups := schemas.NewGroupCounter(m.Schema)
 	err := from.Validation(func(rows []schemas.Row, has [][]int32) {
 		r.losses = loss.Evaluate(r.losses, rows, has, &sum)
 		r.losses = r.losses[:min(len(r.losses), maxRows)]
-		for _, row := range rows[:len(r.losses)-len(r.groups.ofRow)] {
-			r.groups.add(group(row))
+		for _, row := range rows[:len(r.losses)-len(r.groups)] {
+			r.groups = append(r.groups, groups.Add(row))
 		}
 	})
 	// The error can be ignored: the model's task was already checked when `loss` was created.
@@ -121,9 +121,7 @@ func (r measurement) clearlyWorse(
 	if len(r.losses) != len(than.losses) {
 		return // The two models were evaluated on different rows, so their losses cannot be compared.
 	}
-	if r.groups.known != nil {
-		than.losses, r.losses = r.groups.sum(than.losses), r.groups.sum(r.losses)
-	}
+	than.losses, r.losses = sumByGroup(than.losses, r.groups), sumByGroup(r.losses, r.groups)
 	c := eval.Compare(than.losses, r.losses)
 	if !c.Worse(zScore, r.minEffect) {
 		return

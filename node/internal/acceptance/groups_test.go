@@ -3,8 +3,6 @@ package acceptance
 import (
 	"slices"
 	"testing"
-
-	"choir.example/internal/data/schemas"
 )
 
 // The new model is worse on three of four orders. Counting their 200 lines as independent samples
@@ -14,8 +12,7 @@ func TestAComparisonCountsGroups(t *testing.T) {
 	var byLine, byOrder measurement
 	for i := range 200 {
 		byLine.losses = append(byLine.losses, []float32{2, 2, 2, .5}[i%4])
-		byLine.groups.add(nil)
-		byOrder.groups.add(schemas.Row{float64(i % 4)})
+		byLine.groups, byOrder.groups = append(byLine.groups, i), append(byOrder.groups, i%4)
 	}
 	byOrder.losses = byLine.losses
 	_, _, _, lines := byLine.clearlyWorse(before, minZScore)

@@ -96,10 +96,12 @@ func (g *scorer) measure(
 			return p, err
 		}
 	}
-	m, groups := g.release, newGroupCounter(g.release.Schema)
+	m, groups := g.release, schemas.NewGroupCounter(g.release.Schema)
 	err = from.Arrivals(after, d.Add(day), maxRows, func(rows []schemas.Row, has [][]int32) error {
 		g.pause()
-		groups.add(rows)
+		for _, row := range rows {
+			groups.Add(row)
+		}
 		shared.Add(task.EvaluateByBatch(g.labelTask, g.predictor, m.Network.Outputs(),
 			m.Statistics, rows, has...))
 		if g.personal != nil {
@@ -115,35 +117,8 @@ func (g *scorer) measure(
 		return cmp.Or(g.predictor.err, ctx.Err())
 	})
 	score := func(t task.Task, e *model.Evaluation) livequality.Score {
-		return livequality.ScoreOf(t, e).InGroups(groups.n)
+		return livequality.ScoreOf(t, e).InGroups(groups.Count())
 	}
 	return Period{Day: d, Release: g.version, Shared: score(g.labelTask, &shared),
 		Personal: score(g.labelTask, &adapted), Local: score(localTask, &local)}, err
-}
-
-// groupCounter counts the groups of rows. A row without a group counts as one.
-type groupCounter struct {
-	at   int // offset of the group column in a row, or -1
-	seen map[float64]bool
-	n    int
-}
-
-func newGroupCounter(s *schemas.Schema) *groupCounter {
-	c := &groupCounter{at: -1, seen: map[float64]bool{}}
-	if i := schemas.GroupIndex(s); i >= 0 {
-		c.at, _ = s.Place(s.Columns[i].Name)
-	}
-	return c
-}
-
-func (c *groupCounter) add(rows []schemas.Row) {
-	for _, row := range rows {
-		switch {
-		case c.at < 0 || math.IsNaN(row[c.at]):
-			c.n++
-		case !c.seen[row[c.at]]:
-			c.seen[row[c.at]] = true
-			c.n++
-		}
-	}
 }

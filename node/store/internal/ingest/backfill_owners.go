@@ -30,12 +30,17 @@ func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
 	schema := sn.State().Schema
-	digest, owners, ungrouped := schema.Digest(), forget.OwnersOf(schema), lacksGroup(schema)
+	digest, owners, groups := schema.Digest(), forget.OwnersOf(schema), schemas.GroupKeys(schema)
 	if !hasBackfill(schema) || r.Schema == hex.EncodeToString(digest[:]) {
 		return false
 	}
 	return importHasRow(sn, r.ID, func(row schemas.Row, _ *engine.Meta) bool {
-		return len(owners) > 0 && owners.Lacks(row) || ungrouped(row)
+		if groups != nil {
+			if _, grouped := groups.Of(row); !grouped {
+				return true
+			}
+		}
+		return len(owners) > 0 && owners.Lacks(row)
 	})
 }
 

@@ -3,7 +3,6 @@ package ingest
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
@@ -32,15 +31,4 @@ func checkGroupOwners(
 	}
 	read.Warnings = append(read.Warnings, text)
 	return nil
-}
-
-// lacksGroup returns a test for rows that have no value in the schema's group column. No row passes
-// it if the schema has no such column.
-func lacksGroup(schema *schemas.Schema) func(schemas.Row) bool {
-	k := schemas.GroupIndex(schema)
-	if k < 0 {
-		return func(schemas.Row) bool { return false }
-	}
-	at, _ := schema.Place(schema.Columns[k].Name)
-	return func(row schemas.Row) bool { return math.IsNaN(row[at]) }
 }
