@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/schedule"
 	"choir.example/node/internal/storetest"
@@ -114,4 +115,24 @@ func TestStatusCountsHashedRows(t *testing.T) {
 	}
 	storetest.Import(t, table, store.Train, texttest.CSV(0, 40))
 	wantLines(t, table, "column text of table texts: 0 of 40 rows encoded with tiny")
+}
+
+func TestWaitingRowsAreEncoded(t *testing.T) {
+	tables, own := storetest.Tables(t, t.TempDir()), texttest.Schema(t, `"encoder":"tiny"`)
+	own.Columns = append(own.Columns, schemas.Column{Name: "at", Kind: schemas.Time})
+	own.LabelDelay = "30d"
+	table, err := tables.SetSchema("", own)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// One row of the first file is mature, and none of the second.
+	const head = "who,text,y,at\n"
+	storetest.Import(t, table, store.Train, head+"1,card,0,2020-01-01\n2,lost card,1,2020-03-01\n")
+	storetest.Import(t, table, store.Train, head+"3,new card,0,2020-03-02\n")
+	e := texttest.NewEncoders(t)
+	err = embedding.New(tables, e, slog.Default()).Finish(t.Context(), table, e.Schema, time.Hour)
+	if err != nil || e.Texts.Load() != 3 {
+		t.Errorf("%d texts were encoded, want 3: %v", e.Texts.Load(), err)
+	}
+	wantLines(t, table, "column text of table texts: 3 of 3 rows encoded with tiny")
 }

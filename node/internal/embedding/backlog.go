@@ -155,7 +155,7 @@ func (w *Worker) await(ctx context.Context, digest string) error {
 }
 
 // encodeTable encodes all blocks that have unencoded texts. After each block, it calls the callback
-// with the number of training and validation rows in that block.
+// with the number of training, validation and waiting rows in that block.
 func (w *Worker) encodeTable(
 	ctx context.Context, table *store.Store, e vectorcache.Encoding, next func(rows int) error,
 ) error {
@@ -164,7 +164,7 @@ func (w *Worker) encodeTable(
 	blocks, _ := sn.Unencoded(e)
 	var rows store.Batch
 	for _, i := range blocks {
-		if sn.Read(i, &rows) != nil {
+		if sn.ReadWithWaiting(i, &rows) != nil {
 			// Skip a damaged block. The error is reported later, by any round that needs the
 			// block's rows.
 			continue
@@ -172,7 +172,7 @@ func (w *Worker) encodeTable(
 		if _, err := w.Encode(ctx, sn, i, &rows, e); err != nil {
 			return err
 		}
-		if err := next(sn.CountIn(i, store.Train) + sn.CountIn(i, store.Validation)); err != nil {
+		if err := next(rows.Len() - sn.CountIn(i, store.Held)); err != nil {
 			return err
 		}
 	}

@@ -111,10 +111,11 @@ func (tx *Tx) keepVectors(of []vectorcache.Encoding) {
 }
 
 // Unencoded returns the blocks whose vectors are not up to date, and the encoding progress in rows.
+// Rows that wait for their outcome count too, because private jobs may use them already.
 func Unencoded(st *engine.State, e vectorcache.Encoding) (blocks []int, p vectorcache.Progress) {
 	prefix := encodingPrefix(e)
 	for i, b := range st.InOrder() {
-		rows := b.CountIn(engine.Train) + b.CountIn(engine.Validation)
+		rows := b.CountIn(engine.Train) + b.CountIn(engine.Validation) + b.Waiting()
 		p.Rows += rows
 		if _, whole, cut := vectorsOf(st, prefix, b); whole {
 			p.Cut += cut
