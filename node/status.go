@@ -51,8 +51,8 @@ type Status struct {
 	// Cuts has a message for each configured limit that makes the node skip some of its rows. The
 	// message names the setting that imposes the limit.
 	Cuts []string `json:"cuts,omitempty"`
-	// RowWarnings describes rows that never mature or cannot be evaluated, and groups with several
-	// customers. It is never sent to the coordinators.
+	// RowWarnings describes rows that never mature or cannot be evaluated. It is never sent to the
+	// coordinators.
 	RowWarnings []string `json:"row_warnings,omitempty"`
 	// Texts reports the progress of converting the stored texts to vectors. It also reports the
 	// rows that store only hashes of their text. It is never sent to the coordinators.

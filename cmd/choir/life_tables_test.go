@@ -125,7 +125,8 @@ func (l *life) waitForOutcomes() bool {
 		_, err = s.node.Tables().Drop("returns")
 		l.must(err)
 	}
-	if first.Waiting != 2 || second.Matured != 1 || second.Waiting != 2 || declared.Matured != 1 {
+	if first.TableWaiting != 2 || second.Matured != 1 || second.TableWaiting != 2 ||
+		declared.Matured != 1 {
 		l.failf(rulePrinted, "%s imports %+v and %+v, and declares %+v", s.name, first, second, declared)
 	}
 	return true

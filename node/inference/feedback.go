@@ -105,8 +105,15 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err := s.deps.checkKeys(growth.Schema(), outcomes); err != nil {
 		return nil, err
 	}
+	maturity := schemas.NewMaturity(own)
 	for i, o := range outcomes {
 		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless
+		// If the prediction's time is not known either, the store uses the time of arrival.
+		for _, row := range o.Rows {
+			if !p.resent && maturity.FillTime(row, p.at.Unix()) {
+				outcomes[i].Undated = true
+			}
+		}
 	}
 	taken, err := s.addOutcomes(table, own, growth, outcomes, f.Replace, now)
 	if errors.Is(err, store.ErrAnswered) {

@@ -12,13 +12,37 @@ import (
 	"choir.example/node/internal/storetest"
 )
 
-func TestEarlyFeedbackIsNotCounted(t *testing.T) {
+func delayingServer(t *testing.T) *Server {
 	s, own := answeringServer(t), nodetest.Schema(t)
 	own.Columns = append(own.Columns, schemas.Column{Name: "at", Kind: schemas.Time})
 	own.LabelDelay = "30d"
 	if err := s.deps.Store.SetSchema(own); err != nil {
 		t.Fatal(err)
 	}
+	return s
+}
+
+func TestFeedbackWithoutATimeIsDatedByItsPrediction(t *testing.T) {
+	s, start := delayingServer(t), time.Now()
+	now := start
+	s.deps.Now = func() time.Time { return now }
+	id := predictionOf(t, s, ten)
+	body := fmt.Sprintf(`{"prediction_id":%q,"outcome":[true%s]`, id, strings.Repeat(",true", 9))
+	now = start.Add(20 * time.Hour)
+	if w := ask(s.handler(), "POST", feedbackPath, body+"}", s.token.show); !strings.Contains(
+		w.Body.String(), `"waiting":10`) {
+		t.Fatal(w.Body)
+	}
+	now = start.Add(30*24*time.Hour + time.Hour)
+	body += "," + ten[strings.Index(ten, `"inputs"`):]
+	if w := ask(s.handler(), "POST", feedbackPath, body, s.token.show); !strings.Contains(
+		w.Body.String(), `"matured":10`) {
+		t.Error(w.Body)
+	}
+}
+
+func TestEarlyFeedbackIsNotCounted(t *testing.T) {
+	s := delayingServer(t)
 	s.Measure(map[string]uint64{"toy": 9})
 	for _, c := range []struct{ age, waiting, counted int }{{1, 10, 0}, {31, 0, 10}} {
 		at := fmt.Sprintf("%q", time.Now().AddDate(0, 0, -c.age).Format(time.RFC3339))

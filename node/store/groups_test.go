@@ -65,7 +65,7 @@ func wantStraddling(t *testing.T, s *Store) (n int) {
 	for block := range sn.Blocks() {
 		must(t, sn.ReadWithWaiting(block, &rows))
 		for i, m := range rows.Meta {
-			line, got := int(rows.Row(i)[0]), marked[block] != nil && marked[block].Bit(i) == 1
+			line, got := int(rows.Row(i)[0]), marked != nil && marked(block, i)
 			if got != (m.Part == Validation && trained[line/10]) {
 				t.Fatalf("line %d in split %s is marked: %v", line, m.Part, got)
 			} else if got {
@@ -169,10 +169,6 @@ func TestAGroupHasOneOwner(t *testing.T) {
 		fmt.Sprint(got.Skipped.Warnings), message) {
 		t.Errorf("%+v", got)
 	}
-	importOrders(t, s, head+"5,b,9,0\n", Source{})
-	if got := fmt.Sprint(s.RowWarnings()); !strings.Contains(got, "2 groups with more than one") {
-		t.Error(got)
-	}
 
 	must(t, s.SetSchema(linesSchema(t, orderGroup, keyedID, `,"inherit":true`)))
 	file := head + "1,a,7,0\n2,b,7,1\n3,c,,1\n4,a,8,0\n"
@@ -188,5 +184,40 @@ func TestAGroupHasOneOwner(t *testing.T) {
 	deleteAll(t, s)
 	if !stored || s.HasInherited() {
 		t.Errorf("inherited: %v with rows, %v without", stored, s.HasInherited())
+	}
+}
+
+func TestTheFixForAMissingGroupColumnWorks(t *testing.T) {
+	file := linesOf(0, 1)
+	job := linesSchema(t, `{"name":"order","kind":"key","key":true,"group":true},`, keyedID, "")
+	for _, c := range []struct{ order, line, fix string }{
+		{"", "", "add it with group: true using choir data schema, then import the files again"},
+		{`{"name":"order","kind":"key","key":true},`, keyedID, "set group: true on it"},
+		{`{"name":"order","kind":"id","hashed":true,"min":1,"max":99},`, "", "delete the imports, then import"},
+	} {
+		s := linesStore(t, c.order, c.line)
+		importOrders(t, s, file, Source{})
+		if got := Misfit(s.Schema(), job); !strings.Contains(got, c.fix) {
+			t.Errorf("got %q, want %q", got, c.fix)
+		}
+		if strings.Contains(c.fix, "delete") {
+			if s.SetSchema(job) == nil {
+				t.Error("the imports need not be deleted")
+			}
+			deleteAll(t, s)
+		}
+		must(t, s.SetSchema(job))
+		if strings.Contains(c.fix, "import") {
+			importOrders(t, s, file, Source{})
+		}
+		rows, err := s.Rows(Train)
+		must(t, err)
+		groups := schemas.NewGroupCounter(job)
+		for _, row := range rows {
+			groups.Add(row)
+		}
+		if why := Misfit(s.Schema(), job); why != "" || groups.Count() > 1500 || len(rows) < 2000 {
+			t.Errorf("after %q: %d rows in %d groups; %s", c.fix, len(rows), groups.Count(), why)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -101,7 +102,7 @@ func TestALabelCountsOnceItIsReportedAfterItsDelay(t *testing.T) {
 
 	// Order 2 is never exported again, and order 3 still has no label.
 	got = r.export(40, "1@0=0 3@1= 4@2=0 5@40=0")
-	if got.Matured != 2 || got.Waiting != 3 || got.Unchanged != 2 || got.Replaced != 1 {
+	if got.Matured != 2 || got.TableWaiting != 3 || got.Unchanged != 2 || got.Replaced != 1 {
 		t.Errorf("%+v", got)
 	}
 	r.wantWarning(got.Skipped.Warnings, "orders.csv lacks 1 waiting row whose label delay has ended")
@@ -177,7 +178,7 @@ func TestBatchesAreAsRecentAsTheirArrival(t *testing.T) {
 	send(0, "1@0=0 2@0=")
 	sn := r.s.Snapshot()
 	defer sn.Close()
-	if got := send(30, "1@0=0"); got.Matured != 1 || got.Waiting != 1 || sn.Err() != nil {
+	if got := send(30, "1@0=0"); got.Matured != 1 || got.TableWaiting != 1 || sn.Err() != nil {
 		t.Errorf("%+v; the snapshot reports %v", got, sn.Err())
 	}
 	send(31, "2@0=1 3@31=0")
@@ -265,4 +266,39 @@ func TestATableGainsALabelDelay(t *testing.T) {
 	if Misfit(returnsSchema(t, "", ""), returnsSchema(t, "1d", "")) == "" {
 		t.Error("a table without a label delay accepts a job that has one")
 	}
+}
+
+func TestFeedbackWithoutATimeIsDatedByItsFirstArrival(t *testing.T) {
+	for _, id := range []string{keyedID, ""} {
+		r := newReturns(t, "30d", id)
+		r.export(0, "2@0=0")
+		r.erase("2")
+		report := func(day int, order float64) Taken {
+			r.now = r.day(day)
+			rows := []schemas.Row{{order, math.NaN(), order, 1}}
+			got, err := r.s.AddOutcomes([]Outcome{{ID: fmt.Sprint(order), Rows: rows}}, false, r.now)
+			r.ok(err)
+			return got
+		}
+		first, erased, second := report(5, 1), report(5, 2), report(35, 1)
+		if first.Waiting != 1 || erased.Blocked != 1 || second.Matured != 1 {
+			t.Errorf("first %+v, erased %+v, second %+v", first, erased, second)
+		}
+	}
+}
+
+func TestWarningsOfAnUnchangedTableAreCachedButFollowTheClock(t *testing.T) {
+	r := newReturns(t, "30d", keyedID)
+	for order := range 20 {
+		r.export(0, fmt.Sprintf("%d@0=0", order+1))
+	}
+	// Reading a block allocates.
+	if n := testing.AllocsPerRun(5, func() { r.s.RowWarnings() }); n >= 20 {
+		t.Errorf("%v allocations for 20 blocks", n)
+	}
+	r.wantWarning(r.s.RowWarnings(), "")
+	r.now = r.day(38)
+	r.wantWarning(r.s.RowWarnings(), "20 rows past the label delay")
+	r.erase("1")
+	r.wantWarning(r.s.RowWarnings(), "19 rows past the label delay")
 }

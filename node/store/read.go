@@ -47,8 +47,8 @@ func (s *Store) CheckStableSplit() error { return table.CheckStableSplit(s.table
 // HasInherited reports whether rows may hold values from other rows of their group.
 func (s *Store) HasInherited() bool { return table.HasInherited(s.table.State()) }
 
-// RowWarnings describes the rows that never mature or cannot be evaluated, and the groups with
-// several owners. It may read the whole table.
+// RowWarnings describes the rows that never mature or cannot be evaluated. It may read the whole
+// table.
 func (s *Store) RowWarnings() []string { return s.table.RowWarnings() }
 
 // Holdings returns the items that each customer already has, so that a recommender can exclude

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"math/big"
 	"time"
 
 	"choir.example/internal/data/schemas"
@@ -89,10 +88,16 @@ func (sn *Snapshot) ReadWithWaiting(i int, into *Batch) error {
 // Waiting returns the number of rows that wait for their outcome.
 func (sn *Snapshot) Waiting() int { return sn.base.State().Waiting() }
 
-// Straddling returns the validation rows that must not be evaluated, because their group also has
-// training rows. It maps a block to one bit for each row of ReadWithWaiting, and omits blocks
-// without such rows. Callers must not modify the result.
-func (sn *Snapshot) Straddling() (map[int]*big.Int, error) { return sn.table.Straddling(sn.base) }
+// Straddling returns a test for the validation rows that must not be evaluated, because their group
+// also has training rows. The test takes a block, and the index of a row that ReadWithWaiting
+// returns. It is nil if there are no such rows.
+func (sn *Snapshot) Straddling() (func(block, row int) bool, error) {
+	rows, err := sn.table.Straddling(sn.base)
+	if len(rows) == 0 {
+		return nil, err
+	}
+	return rows.Has, nil
+}
 
 // Scan calls the given function for every row, in order, and stops at the first error. The row and
 // its metadata are valid only during that call.

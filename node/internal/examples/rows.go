@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"math/big"
 	"slices"
 
 	"choir.example/internal/data/schemas"
@@ -73,8 +72,8 @@ type selection struct {
 	filter
 	counts []int32 // matching rows per block
 	n      int     // sum of counts
-	// straddling marks the validation rows that are skipped because their group has training rows.
-	straddling map[int]*big.Int
+	// straddling, if not nil, tests for validation rows whose group has training rows.
+	straddling func(block, row int) bool
 }
 
 // selectionKey is the cache key of a selection.
@@ -144,7 +143,7 @@ func (r *Reader) count(f filter) (*rows, error) {
 		}
 	}
 	for block := range s.counts {
-		n, whole := r.countIn(block, f.part), !lossy && s.straddling[block] == nil
+		n, whole := r.countIn(block, f.part), !lossy && s.straddling == nil
 		if f.part == "" && r.maturity != nil {
 			n, whole = 1, false // private jobs may use rows that the block counts as waiting
 		}
@@ -207,11 +206,10 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	}
 	others, either := s.gathers && s.part != "" && !s.raw, s.part == "" || s.part == trainAndValidation
 	stamped, excluded := s.stamped || s.tag != nil || s.isRestricted(), s.wasTrainedOn(block, s.part)
-	straddling := s.straddling[block]
 	for i := range s.batch.Len() {
 		part := s.batch.Meta[i].Part
 		mine := (part == s.part && !excluded || either && part != store.Held) &&
-			(s.maturity == nil || s.hasOutcome(i)) && (straddling == nil || straddling.Bit(i) == 0)
+			(s.maturity == nil || s.hasOutcome(i)) && (s.straddling == nil || !s.straddling(block, i))
 		if mine && stamped {
 			s.at = s.stampOf(block, &s.batch, i)
 			mine = !s.at.before(s.from) && !s.precedes(s.at.arrived, s.at.position) &&

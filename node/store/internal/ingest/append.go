@@ -38,9 +38,9 @@ type Appended struct {
 	Blocked int `json:"blocked,omitempty"` // rows skipped because their row owner was erased
 
 	// Matured is the number of stored rows whose labels this batch made final under the schema's
-	// label delay. Waiting is the number of the table's rows whose outcome is still not known.
-	Matured int `json:"matured,omitempty"`
-	Waiting int `json:"waiting,omitempty"`
+	// label delay. TableWaiting is the number of the table's rows whose outcome is still not known.
+	Matured      int `json:"matured,omitempty"`
+	TableWaiting int `json:"table_waiting,omitempty"`
 
 	// Grown describes the categories and ranges that the rows added to the schema (see
 	// Schema.Grow).
@@ -89,7 +89,7 @@ func (im *Importer) Append(
 		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", im.table.Path(), err),
 			ErrNotImported)
 	}
-	b.Waiting = im.table.State().Waiting()
+	b.TableWaiting = im.table.State().Waiting()
 	return b.Appended, nil
 }
 

@@ -25,9 +25,8 @@ type Outcome struct {
 	// copy of the row per item, and only the labels differ.
 	Rows   []schemas.Row
 	Basket bool // the outcome is a set of items, and more may be added later
-	// Undated is true if the row's real timestamp is unknown, because the client sent the row with
-	// its feedback but left the timestamp out. If the row's owner has been erased, such a row is
-	// treated as older than the erasure.
+	// Undated is true if the row's real timestamp is unknown, because the client left it out. If
+	// the row's owner has been erased, such a row is treated as older than the erasure.
 	Undated bool
 	// Zoneless is true if the row's timestamp had no time zone. This matters if the row's owner has
 	// been erased: the timestamp may be a local time, so the row may predate the erasure even if it
@@ -70,7 +69,7 @@ func (im *Importer) GrowByOutcomes(
 	defer tx.Abort()
 	at = im.table.Policy().Arrival(at)
 	plan := &feedbackPlan{shares: usualShares(tx.Base())}
-	if outcomes, err = admitOutcomes(tx, g, outcomes, &plan.Taken); err == nil {
+	if outcomes, err = admitOutcomes(tx, g, outcomes, at, &plan.Taken); err == nil {
 		plan.schema, plan.keys = tx.Schema(), newFeedbackKeys(tx, at.Unix())
 		defer plan.keys.close()
 		err = planOutcomes(tx, plan, outcomes, replace)
@@ -122,9 +121,9 @@ func itemKey(id string, i int) engine.FeedbackKey {
 
 // admitOutcomes returns copies of the outcomes converted to the table's schema, and extends the
 // schema if necessary. An outcome that is expired or blocked by a tombstone is returned without
-// rows.
+// rows. Under a label delay, a row without a time gets the time of arrival.
 func admitOutcomes(
-	tx *table.Tx, g *growth.Growth, outcomes []Outcome, t *Taken,
+	tx *table.Tx, g *growth.Growth, outcomes []Outcome, arrived time.Time, t *Taken,
 ) (_ []Outcome, err error) {
 	if tx.Schema() == nil {
 		return nil, fmt.Errorf("%w; set one first", engine.ErrNoSchema)
@@ -133,7 +132,7 @@ func admitOutcomes(
 	if grows {
 		tx.UseSchema(g.Schema())
 	}
-	gate, seen := tx.NewGate(), map[string]bool{}
+	gate, maturity, seen := tx.NewGate(), schemas.NewMaturity(tx.Schema()), map[string]bool{}
 	outcomes = slices.Clone(outcomes)
 	var rows []schemas.Row
 	for i := range outcomes {
@@ -143,6 +142,10 @@ func admitOutcomes(
 		}
 		if !o.admit(gate) {
 			o.Rows = nil
+		}
+		// The gate must not see this time, which would make the row look newer than an erasure.
+		for _, row := range o.Rows {
+			maturity.FillTime(row, arrived.Unix())
 		}
 		rows = append(rows, o.Rows...)
 	}

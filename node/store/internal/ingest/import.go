@@ -45,9 +45,9 @@ type Imported struct {
 	// stored without a row owner.
 	Erased int `json:"erased,omitempty"`
 	// Matured is the number of stored rows whose labels this file made final under the schema's
-	// label delay. Waiting is the number of the table's rows whose outcome is still not known.
-	Matured int `json:"matured,omitempty"`
-	Waiting int `json:"waiting,omitempty"`
+	// label delay. TableWaiting is the number of the table's rows whose outcome is still not known.
+	Matured      int `json:"matured,omitempty"`
+	TableWaiting int `json:"table_waiting,omitempty"`
 	// Overlap is a warning that some rows may be duplicates, with advice on what to do. It is
 	// usually empty.
 	Overlap string `json:"overlap,omitempty"`
@@ -90,7 +90,7 @@ func (i Imported) String() string {
 	if i.Erased > 0 {
 		text += fmt.Sprintf(", %s of these customers erased", format.Count(i.Erased, "stored row"))
 	}
-	text += waitingText(i.Matured, i.Waiting)
+	text += waitingText(i.Matured, i.TableWaiting)
 	if len(i.Grown) > 0 {
 		text += "; " + i.Grown.String()
 	}

@@ -16,8 +16,8 @@ func (f *fileWriter) countWaiting(done *Imported) {
 		return
 	}
 	read := func(b *engine.Block, rows *engine.Rows) error { return tx.Read(b.Place, rows) }
-	w := table.CountWaiting(tx.Schema(), tx.Blocks(), read, report.AsOf)
-	done.Matured, done.Waiting = report.Matured(), w.Rows
+	w, _ := table.CountWaiting(tx.Schema(), tx.Blocks(), read, report.AsOf)
+	done.Matured, done.TableWaiting = report.Matured(), w.Rows
 	var text string
 	switch {
 	case !tx.Schema().Keyed() && w.Rows > 0:

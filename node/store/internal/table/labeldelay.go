@@ -98,16 +98,17 @@ type Waiting struct {
 }
 
 // CountWaiting counts the waiting rows of the blocks. A row is past its delay if that ended by the
-// Unix time asOf. Rows of unreadable blocks count only in Waiting.Rows.
+// Unix time asOf. Rows of unreadable blocks count only in Waiting.Rows, and make `complete` false.
 func CountWaiting(
 	schema *schemas.Schema, blocks []*engine.Block, read func(*engine.Block, *engine.Rows) error,
 	asOf int64,
-) (w Waiting) {
-	maturity := schemas.NewMaturity(schema)
+) (w Waiting, complete bool) {
+	maturity, complete := schemas.NewMaturity(schema), true
 	var rows engine.Rows
 	for _, b := range withWaiting(blocks) {
 		w.Rows += b.Waiting()
 		if read(b, &rows) != nil {
+			complete = false
 			continue
 		}
 		for i, m := range rows.Meta {
@@ -123,7 +124,7 @@ func CountWaiting(
 			}
 		}
 	}
-	return w
+	return w, complete
 }
 
 // MaturityHint tells the owner of a table how to make waiting rows mature.

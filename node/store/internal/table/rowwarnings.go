@@ -28,8 +28,7 @@ func (t *Table) RowWarnings() (all []string) {
 			all = append(all, fmt.Sprintf("table %s has %s %s", schema.Name, format.Count(n, noun), text))
 		}
 	}
-	overdue := t.Now().Add(-min(exportInterval, schemas.LabelDelay(schema)))
-	w := CountWaiting(schema, sn.State().Blocks, sn.ReadBlock, overdue.Unix())
+	w := t.countWaiting(sn, t.Now().Add(-min(exportInterval, schemas.LabelDelay(schema))))
 	warn(w.Unreported, "row", "past the label delay whose final outcome was never reported; "+
 		MaturityHint(schema))
 	warn(w.Unlabelled, "row", "past the label delay without a label; if an empty cell means that "+
@@ -40,31 +39,27 @@ func (t *Table) RowWarnings() (all []string) {
 	warn(straddling.count(), "validation row", "that cannot be evaluated, because the same groups "+
 		"have training rows; to split the groups again, delete the imports and import the files "+
 		"with the same --shares")
-	warn(t.countMixedGroups(sn), "group", "with more than one customer; check that the group "+
-		"column identifies one order")
 	return all
 }
 
-// mixedGroups caches the result of countMixedGroups for one revision of the table.
-type mixedGroups struct {
+// waitingCount is a result of CountWaiting for one revision of the table.
+type waitingCount struct {
+	Waiting
 	revision uint64
-	count    int
+	asOf     int64
 }
 
-// countMixedGroups returns the number of stored groups that have several owners.
-func (t *Table) countMixedGroups(sn *engine.Snapshot) int {
-	if known := t.mixed.Load(); known != nil && known.revision == sn.State().Revision {
-		return known.count
+// countWaiting is like CountWaiting, but reads an unchanged table at most once an hour.
+func (t *Table) countWaiting(sn *engine.Snapshot, at time.Time) Waiting {
+	st, asOf := sn.State(), at.Truncate(time.Hour).Unix()
+	if c := t.waiting.Load(); c != nil && c.revision == st.Revision && c.asOf == asOf {
+		return c.Waiting
 	}
-	owners := t.NewGroupOwners(sn.State().Schema)
-	if owners == nil {
-		return 0
+	w, complete := CountWaiting(st.Schema, st.Blocks, sn.ReadBlock, asOf)
+	if complete {
+		t.waiting.Store(&waitingCount{w, st.Revision, asOf})
 	}
-	defer owners.Close()
-	_ = sn.ScanWithWaiting(func(row schemas.Row, _ *engine.Meta) error { return owners.Add(0, row) })
-	count, _, _ := owners.Mixed()
-	t.mixed.Store(&mixedGroups{sn.State().Revision, count})
-	return count
+	return w
 }
 
 func (s Straddling) count() (n int) {

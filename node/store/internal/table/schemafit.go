@@ -29,13 +29,23 @@ func ruleLacking(own, job *schemas.Schema) string {
 		return fmt.Sprintf("the job has labelDelay %s, but the table has %s; set it with choir data "+
 			"schema", ShortName(job.LabelDelay), ShortName(cmp.Or(own.LabelDelay, "none")))
 	}
-	if k := schemas.GroupIndex(job); k >= 0 {
-		if c := ColumnsByName(own)[job.Columns[k].Name]; c == nil || !c.Group {
-			return fmt.Sprintf("column %s is not the table's group column; set group: true on it with "+
-				"choir data schema", ShortName(job.Columns[k].Name))
-		}
+	k := schemas.GroupIndex(job)
+	if k < 0 {
+		return ""
 	}
-	return ""
+	var fix string
+	switch c := ColumnsByName(own)[job.Columns[k].Name]; {
+	case c == nil:
+		fix = "add it with group: true using choir data schema, then import the files again"
+	case c.Group:
+		return ""
+	case c.Kind == schemas.Key || c.Owner:
+		fix = "set group: true on it with choir data schema"
+	default:
+		fix = "delete the imports, then import the files with the job's schema"
+	}
+	return fmt.Sprintf("column %s is not the table's group column; %s",
+		ShortName(job.Columns[k].Name), fix)
 }
 
 func growingMisfit(own, job *schemas.Schema) string {

@@ -21,6 +21,12 @@ import (
 // index to one bit for each row that ReadWithWaiting returns. It must not be modified.
 type Straddling map[int]*big.Int
 
+// Has reports whether a row of a block is among them.
+func (s Straddling) Has(block, row int) bool {
+	bits := s[block]
+	return bits != nil && bits.Bit(row) == 1
+}
+
 // bucketSet has one bit for each bucket.
 type bucketSet [2]uint64
 

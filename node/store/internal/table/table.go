@@ -24,7 +24,7 @@ type Table struct {
 	policy     *Policy
 	rowCounts  rowCounts
 	straddling straddlingCache
-	mixed      atomic.Pointer[mixedGroups]
+	waiting    atomic.Pointer[waitingCount]
 	// refusal records the most recent file that an import rejected. It is kept in memory, so that
 	// the rejection can be reported even if the import log could not be saved.
 	refusal atomic.Pointer[importlog.Refusal]
