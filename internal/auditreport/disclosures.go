@@ -47,11 +47,11 @@ func newOutsideRounds() OutsideRounds {
 	return OutsideRounds{
 		Disclosures: []Disclosure{
 			{"Live metrics", "A released model's metric on the node's new rows, and the number of those " +
-				"rows. A node sends at most one rounded value a day, and each value covers at least 50 " +
-				"outcomes."},
+				"rows and of their groups, such as orders. A node sends at most one rounded value a day, " +
+				"and each value covers at least 50 outcomes."},
 			{"Drift", "The names of columns whose distribution has shifted or differs from the rest of " +
-				"the federation, with the direction, approximate size and day of the shift. No column values " +
-				"are sent."},
+				"the federation, with the direction, approximate size and day of the shift. This includes " +
+				"whether a column is empty or constant in requests. No column values are sent."},
 			{"Import times", "For each table: when the last import ran, when new rows last arrived and " +
 				"when an import was last rejected (all to the hour). Also the kind of rejection and the " +
 				"usual interval between imports."},
@@ -81,7 +81,9 @@ func newOutsideRounds() OutsideRounds {
 			"task, whether its files are damaged or its disk is nearly full, and when its training hours " +
 			"start. If a node keeps an older release because the new one performed worse on its rows, it " +
 			"reports that too. This last report is not sent if the node's rows are protected or an " +
-			"officer's policy forbids it.",
+			"officer's policy forbids it. In the evaluation rounds of a job without differential " +
+			"privacy, a node also sends its number of validation rows per class or item, and its number " +
+			"of groups. With secure aggregation, coordinators see only sums of these.",
 		Changes: []Event{}, ProtectedNodes: []string{},
 	}
 }

@@ -49,7 +49,8 @@ func TestOutsideRoundsFollowsThePolicy(t *testing.T) {
 		t.Errorf("%v: %s", err, encoded)
 	}
 	for _, text := range []string{"Live metrics", "Drift", "Import times", "Canary counts",
-		"Query results", "report: false", "disabled by the policy", "allowed again"} {
+		"Query results", "report: false", "disabled by the policy", "allowed again",
+		"of their groups", "constant in requests", "validation rows per class or item"} {
 		wantOnPage(t, r, text)
 		if !strings.Contains(string(encoded), text) {
 			t.Errorf("the JSON lacks %q", text)
