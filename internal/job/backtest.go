@@ -1,11 +1,16 @@
 package job
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"time"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -13,10 +18,34 @@ import (
 // sent beside the job's specification, so it changes neither the job nor its terms.
 type Backtest struct {
 	Metric   string  `yaml:"metric"`   // key of the metric, such as auc or rmse
-	Value    float64 `yaml:"value"`    // the model's value of the metric
+	Value    float64 `yaml:"value"`    // the shared model's value of the metric
 	Baseline float64 `yaml:"baseline"` // the baseline's value on the same rows
 	Rows     int64   `yaml:"rows"`     // number of later rows
 	From     Date    `yaml:"from"`     // date of the first of these rows, such as 2026-05-01
+	// digest of the schema's label and inputs. If it is set and no longer matches the schema, the
+	// backtest is not sent
+	Inputs string `yaml:"inputs"`
+}
+
+// InputsDigest returns the value of Backtest.Inputs for a schema. It covers which columns a model
+// reads and predicts and how they are derived, but not their order, ranges or categories.
+func InputsDigest(s *schemas.Schema) string {
+	var columns []string
+	for _, c := range s.WithoutKeys().Columns {
+		if c.Feature() || c.Kind == schemas.Time {
+			columns = append(columns, fmt.Sprintf("%q %q %t", []string{c.Name, string(c.Kind), c.Of, c.By,
+				c.Part, c.Since, c.Duration}, slices.Sorted(slices.Values(c.OneOf)), c.Filled))
+		}
+	}
+	slices.Sort(columns)
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %q", s.Label, schemas.LabelDelay(s), columns))
+	return hex.EncodeToString(sum[:4])
+}
+
+// Stale reports whether the backtest was measured with another label or other inputs than those of
+// the job's schema, which may be nil.
+func (b Backtest) Stale(s *schemas.Schema) bool {
+	return b.Inputs != "" && (s == nil || b.Inputs != InputsDigest(s))
 }
 
 // Date is a day such as 2026-05-01. Unlike a string, it needs no quotes in YAML.

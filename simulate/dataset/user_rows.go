@@ -30,20 +30,14 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	}
 	digests := fileDigests(s, schema)
 	found, lines := &rowsWithOwners{schema: schema, natural: s.By}, []int(nil)
-	if found.all, lines, err = own.read(l, "path", s.Path); err != nil {
+	if found.all, lines, err = own.readMature(l, "path", s.Path); err != nil {
 		return nil, err
 	}
 	var testLines []int
 	if s.Test != "" {
-		if found.test, testLines, err = own.read(l, "test", s.Test); err != nil {
+		if found.test, testLines, err = own.readMature(l, "test", s.Test); err != nil {
 			return nil, err
 		}
-	}
-	immature, note := datasets.Immature(schema, slices.Concat(found.all, found.test))
-	found.all, lines = without(immature, found.all, lines)
-	found.test, testLines = without(immature, found.test, testLines)
-	if note != "" && l.Doubtful != nil {
-		l.Doubtful(s.Path, validate.Skipped{Warnings: []string{s.Path + ": " + note}})
 	}
 	if s.By != "" {
 		if found.owners, found.names, err = own.owners(s.Path, s.By, lines, nil); err != nil {
@@ -69,15 +63,28 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	return d, nil
 }
 
-// without removes rows, together with their line numbers.
-func without(drop func(schemas.Row) bool, rows []schemas.Row, lines []int) ([]schemas.Row, []int) {
-	n := 0
-	for i, row := range rows {
-		if !drop(row) {
-			rows[n], lines[n], n = row, lines[i], n+1
-		}
+// readMature is like read, but leaves out the rows whose label is not final.
+func (o *rowReader) readMature(l *Loader, key, path string) ([]schemas.Row, []int, error) {
+	rows, lines, err := o.read(l, key, path)
+	if err != nil || o.schema.LabelDelay == "" {
+		return rows, lines, err
 	}
-	return rows[:n], lines[:n]
+	kept, timeOf := make([]int, len(rows)), datasets.RowTime(o.schema)
+	for i := range kept {
+		kept[i] = i
+	}
+	kept, warning, err := datasets.Mature(o.schema, path, kept,
+		func(i int) float64 { return timeOf(rows[i]) })
+	if err != nil {
+		return nil, nil, setting.At(key, err)
+	}
+	if warning != nil && l.Doubtful != nil {
+		l.Doubtful(path, validate.Skipped{Warnings: warning})
+	}
+	for to, from := range kept {
+		rows[to], lines[to] = rows[from], lines[from]
+	}
+	return rows[:len(kept)], lines[:len(kept)], nil
 }
 
 // encode replaces texts with embedding vectors in the columns that have an encoder.

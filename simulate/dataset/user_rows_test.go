@@ -78,3 +78,26 @@ func TestImmatureRowsAreLeftOut(t *testing.T) {
 		}
 	}
 }
+
+// The training file has 100 days, and the test file has the 50 days after them.
+func TestTheLabelDelayAppliesToEachFile(t *testing.T) {
+	days := func(from, to int) string {
+		text := "at,x,y\n"
+		for i := from; i < to; i++ {
+			text += fmt.Sprintf("%d,%d,%v\n", 1577836800+86400*i, i, i%2 == 0)
+		}
+		return text
+	}
+	dir := fixture.Files(t, map[string]string{"train.csv": days(0, 100), "test.csv": days(100, 150),
+		"s.json": `{"name": "s", "unit": "row", "label": "y", "labelDelay": "30d", "columns": [
+			{"name": "at", "kind": "time"}, {"name": "x", "kind": "numeric", "max": 150},
+			{"name": "y", "kind": "boolean"}]}`})
+	d, err := (&Loader{}).Load(DataSettings{Path: dir + "/train.csv", Test: dir + "/test.csv",
+		Schema: dir + "/s.json"}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := len(d.TrainRows) + len(d.ValidationRows); n != 70 || len(d.TestRows) != 20 {
+		t.Errorf("%d training and validation rows, %d test rows", n, len(d.TestRows))
+	}
+}

@@ -2,7 +2,6 @@ package datasets
 
 import (
 	"math"
-	"slices"
 	"strings"
 	"testing"
 
@@ -43,8 +42,11 @@ func TestSplitKeepsGroupsTogether(t *testing.T) {
 func TestImmatureRows(t *testing.T) {
 	s, rows := orderLines()
 	rows = append(rows, schemas.Row{100, 0, 7258118400, 1}) // a mistyped year, 2200
-	immature, note := Immature(s, rows)
-	if n := len(slices.DeleteFunc(rows, immature)); n != 210 || !strings.Contains(note, "91 rows") {
-		t.Errorf("%d rows remain; %s", n, note)
+	rows, warning, err := Mature(s, "f", rows, RowTime(s))
+	if err != nil || len(rows) != 210 || !strings.Contains(warning[0], "91 rows") {
+		t.Errorf("%d rows remain; %s, %v", len(rows), warning, err)
+	}
+	if _, _, err := Mature(s, "f", rows[:20], RowTime(s)); err == nil {
+		t.Error("no error for a file that covers 20 days")
 	}
 }

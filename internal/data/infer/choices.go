@@ -49,7 +49,7 @@ func (ch *Choices) check(label, positive string) error {
 	case derived && label == "":
 		return usererr.Usage("--filled and --since require --label",
 			"name the column that holds the outcome with --label COLUMN")
-	case ch.Since != "" && ch.Time != "" && !sameName(ch.Since, ch.Time):
+	case ch.Since != "" && ch.Time != "" && !SameName(ch.Since, ch.Time):
 		return usererr.Usage("--since makes its column the time column, but --time names another",
 			"omit --time")
 	case ch.LabelDelay != "" && delay <= 0:

@@ -10,7 +10,7 @@ import (
 
 // Exclude stops a column from being an input, and records why. The column moves to the ignore list,
 // unless it is part of the key. If it is ignored already, only its reason changes.
-func (d *Draft) Exclude(name, why string) {
+func Exclude(d *Draft, name, why string) {
 	s := d.Schema
 	k := schemas.ColumnIndex(s, name)
 	switch {
@@ -31,10 +31,10 @@ func (d *Draft) Exclude(name, why string) {
 
 // Include makes an ignored column an input, as its Ignored.As suggests, and records why. The
 // column's other spellings become its aliases.
-func (d *Draft) Include(name, why string) {
+func Include(d *Draft, name, why string) {
 	c := *d.Ignored[d.ignoredIndex(name)].As
 	d.Ignored = slices.DeleteFunc(d.Ignored, func(other Ignored) bool {
-		alias := other.Name != name && other.As == nil && sameName(other.Name, name)
+		alias := other.Name != name && other.As == nil && SameName(other.Name, name)
 		if alias {
 			c.Aliases = append(c.Aliases, other.Name)
 		}

@@ -122,7 +122,7 @@ func (d *drafter) groupedRows(p *profile, witnesses []*profile) int {
 // namesCustomers reports whether the caller or the column's name says that it holds customer ids.
 // It does not need the column's kind.
 func (d *drafter) namesCustomers(p *profile) bool {
-	return sameName(p.name, d.choices.Owner) || p.header.Person && p.header.ID && !p.header.Staff
+	return SameName(p.name, d.choices.Owner) || p.header.Person && p.header.ID && !p.header.Staff
 }
 
 // shareTime reports whether the rows that repeat a value of column p also share their date, for a

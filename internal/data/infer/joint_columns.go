@@ -43,9 +43,9 @@ func (s *sharedColumn) every(is func(*profile) bool) bool {
 
 var nameSeparators = strings.NewReplacer(" ", "", "_", "", "-", "")
 
-// sameName reports whether two names are equal apart from case and separators, such as "Order ID"
+// SameName reports whether two names are equal apart from case and separators, such as "Order ID"
 // and "order_id".
-func sameName(a, b string) bool {
+func SameName(a, b string) bool {
 	return strings.EqualFold(nameSeparators.Replace(schemas.Composed(a)),
 		nameSeparators.Replace(schemas.Composed(b)))
 }
@@ -61,7 +61,7 @@ func (c *collection) match() {
 			if at < 0 {
 				at = slices.IndexFunc(c.columns, func(s *sharedColumn) bool {
 					_, taken := e.byName[s.name]
-					return s.in[i] == nil && !taken && sameName(s.name, p.name)
+					return s.in[i] == nil && !taken && SameName(s.name, p.name)
 				})
 			}
 			if at < 0 {
@@ -94,13 +94,13 @@ func (c *collection) nameAsCaller() {
 	}
 }
 
-// column returns the column with the given name, falling back to a match by sameName. It returns
+// column returns the column with the given name, falling back to a match by SameName. It returns
 // nil if no file has such a column.
 func (c *collection) column(name string) *sharedColumn {
 	at := slices.IndexFunc(c.columns, func(s *sharedColumn) bool { return s.name == name })
 	if at < 0 && name != "" {
 		at = slices.IndexFunc(c.columns,
-			func(s *sharedColumn) bool { return sameName(s.name, name) })
+			func(s *sharedColumn) bool { return SameName(s.name, name) })
 	}
 	if at < 0 {
 		return nil

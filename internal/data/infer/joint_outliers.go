@@ -73,10 +73,10 @@ func (c *collection) outliersOf(
 ) *outliers {
 	h := p.header
 	if p.values < minValues || p.fits(schemas.Numeric) || p.fits(schemas.Time) || p.isBoolean() ||
-		!p.durations.rejected || sameName(p.name, c.options.NodesBy) {
+		!p.durations.rejected || SameName(p.name, c.options.NodesBy) {
 		return nil
 	}
-	label := sameName(p.name, c.options.Label) || s != nil && sameName(p.name, s.Label) ||
+	label := SameName(p.name, c.options.Label) || s != nil && SameName(p.name, s.Label) ||
 		e.how.Positive != "" && p.hasWord(e.how.Positive) != ""
 	// Any text is valid in a label that asks whether it is filled, or is one of several values.
 	if label && (c.choices.Filled || strings.Contains(e.how.Positive, ",") ||
@@ -290,7 +290,7 @@ func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 // example, "tbd" is invalid in a numeric column but valid in a text column.
 func (s *outliers) matters(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
-		named := sameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)
+		named := SameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)
 		listed := slices.ContainsFunc(c.Categories, func(w string) bool { return s.rows[w] != nil })
 		return named && !listed && !c.Filled && c.OneOf == nil && (c.Kind == schemas.Numeric ||
 			c.Kind == schemas.Time || c.Kind == schemas.Boolean || c.Name == schema.Label)

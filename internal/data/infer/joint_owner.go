@@ -166,7 +166,7 @@ func (c *collection) nodesArePeople(s *schemas.Schema) bool {
 	name := c.options.NodesBy
 	isOwner := func(col schemas.Column) bool {
 		return col.Owner && slices.ContainsFunc(schemas.NamesOf(s, col.Name),
-			func(own string) bool { return sameName(own, name) })
+			func(own string) bool { return SameName(own, name) })
 	}
 	if slices.ContainsFunc(s.Columns, isOwner) {
 		return true

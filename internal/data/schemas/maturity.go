@@ -60,6 +60,21 @@ func (m *Maturity) Newest(newest int64, row Row, now int64) int64 {
 	return newest
 }
 
+// Immature applies the label delay to the rows of a file, as an import does. It returns a test for
+// the rows that have no time, or whose delay has not ended by the file's newest row (see
+// Maturity.Newest). timeOf returns the value of a row's time column.
+func Immature[T any](s *Schema, file []T, timeOf func(T) float64) func(T) bool {
+	if s.LabelDelay == "" {
+		return func(T) bool { return false }
+	}
+	m := Maturity{delay: int64(LabelDelay(s) / time.Second)} // for rows that hold only a time
+	newest, now := int64(math.MinInt64), time.Now().Unix()
+	for _, r := range file {
+		newest = m.Newest(newest, Row{timeOf(r)}, now)
+	}
+	return func(r T) bool { return m.Due(Row{timeOf(r)}) > newest }
+}
+
 // CheckStored is like Schema.Check, for a row of a table. If the schema has a label delay, the row
 // may lack its label.
 func CheckStored(s *Schema, r Row) error { return s.check(r, s.LabelDelay == "") }

@@ -8,8 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/readers"
@@ -89,9 +89,13 @@ func Read(s Source) (*File, error) {
 		return nil, err
 	}
 	slices.SortStableFunc(rows, func(a, b timedRow) int { return cmp.Compare(a.time, b.time) })
-	if rows, err = f.dropImmature(rows, time.Now().Unix()); err != nil {
+	// A row whose label is not final cannot be scored.
+	rows, warning, err := datasets.Mature(s.Schema, s.Name, rows,
+		func(r timedRow) float64 { return r.time })
+	if err != nil {
 		return nil, err
 	}
+	f.Skipped.Warnings = append(f.Skipped.Warnings, warning...)
 	oldest, newest := rows[0].time, rows[len(rows)-1].time
 	f.calendar, err = newCalendar(s.Every, dates, s.Schema.Zone(), oldest, newest)
 	if err != nil {

@@ -31,30 +31,6 @@ func (f *File) due(time float64) float64 {
 	return float64(schemas.StoredTime(time).Add(delay).Unix())
 }
 
-// dropImmature removes the rows whose delay has not ended by the newest plausible row, because
-// their labels cannot be scored. The rows must be in time order.
-func (f *File) dropImmature(rows []timedRow, now int64) ([]timedRow, error) {
-	s := f.source
-	if s.Schema.LabelDelay == "" {
-		return rows, nil
-	}
-	clock := schemas.NewMaturity(&schemas.Schema{LabelDelay: s.Schema.LabelDelay,
-		Columns: []schemas.Column{{Kind: schemas.Time}}})
-	var newest int64
-	for _, r := range rows {
-		newest = clock.Newest(newest, schemas.Row{r.time}, now)
-	}
-	all := len(rows)
-	rows = slices.DeleteFunc(rows, func(r timedRow) bool { return f.due(r.time) > float64(newest) })
-	if len(rows) == 0 {
-		return nil, usererr.WithHint(fmt.Errorf("%s covers less than the label delay of %s", s.Name,
-			s.Schema.LabelDelay), "export older rows too, or shorten the delay")
-	}
-	f.Skipped.Warnings = append(f.Skipped.Warnings, fmt.Sprintf("%s: left out the newest %d rows, "+
-		"whose label delay of %s has not ended", s.Name, all-len(rows), s.Schema.LabelDelay))
-	return rows, nil
-}
-
 // delayArrivals sets Batch.matured in every period. indexes[i] is the calendar index of period i.
 func (f *File) delayArrivals(rows []timedRow, nodes, indexes []int) {
 	if f.source.Schema.LabelDelay == "" {

@@ -3,8 +3,6 @@ package tryout
 import (
 	"fmt"
 	"math"
-	"slices"
-	"time"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
@@ -15,19 +13,17 @@ import (
 // import would decide it: a file is as recent as its newest row, with or without a label. It also
 // counts the labelled records that it leaves out.
 func (c Config) matureRecords(records []*record) (mature []*record, immature int, err error) {
-	m := schemas.NewMaturity(c.Schema)
-	if m == nil {
-		return records, 0, nil
-	}
-	newest, now := slices.Repeat([]int64{math.MinInt64}, len(c.Files)), time.Now().Unix()
-	for _, r := range records {
-		newest[r.file] = m.Newest(newest[r.file], r.row, now)
-	}
-	for _, r := range records {
-		if m.Mature(r.row, newest[r.file]) {
-			mature = append(mature, r)
-		} else if m.Labelled(r.row) {
-			immature++
+	label := c.Schema.LabelPlace()
+	for _, file := range groupBy(records, func(r *record) int { return r.file }) {
+		isImmature := schemas.Immature(c.Schema, file, func(r *record) float64 { return r.time })
+		for _, r := range file {
+			switch {
+			case math.IsNaN(r.row[label]):
+			case isImmature(r):
+				immature++
+			default:
+				mature = append(mature, r)
+			}
 		}
 	}
 	if immature > 0 && len(mature) < minRows {

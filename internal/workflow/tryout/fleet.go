@@ -49,17 +49,20 @@ type shard struct {
 // loadFleet reads the rows, assigns them to nodes, and splits each node's rows into training,
 // validation and test rows.
 func loadFleet(c Config) (*fleet, error) {
-	records, err := c.readRecords()
+	all, err := c.readRecords()
 	if err != nil {
 		return nil, err
 	}
-	records, immature, err := c.matureRecords(records)
+	records, immature, err := c.matureRecords(all)
 	if err != nil {
 		return nil, err
 	}
 	if n := len(records); n < minRows {
 		return nil, fmt.Errorf("%d rows are too few to compare models; at least %d are required",
 			n, minRows)
+	}
+	if err := c.checkLabelVaries(records, all); err != nil {
+		return nil, err
 	}
 	markGroups(c.Schema, records)
 	f := &fleet{series: c.findSeries(records), immature: immature}

@@ -110,3 +110,15 @@ func TestYoungRowsAreLeftOut(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestALabelWithOneValueIsRefused(t *testing.T) {
+	t.Parallel()
+	for firstTrue, want := range map[int]string{100: "nothing to learn",
+		80: "all 70 rows that are older than the label delay of 30d"} {
+		_, err := loadFleet(config(t, fmt.Sprintf(linesSchema, "labelDelay: 30d,"), "order,at,x,y", 100,
+			func(i int) string { return fmt.Sprintf("o%d,%s,1,%v", i, day(i-1000), i >= firstTrue) }))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %s", err, want)
+		}
+	}
+}

@@ -3,11 +3,30 @@ package tryout
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
+
+// checkLabelVaries returns an error if the mature records, which must not be empty, all have the
+// same label. `all` also has the records that the label delay leaves out.
+func (c Config) checkLabelVaries(mature, all []*record) error {
+	at := c.Schema.LabelPlace()
+	differs := func(r *record) bool { return !math.IsNaN(r.row[at]) && r.row[at] != mature[0].row[at] }
+	if slices.ContainsFunc(mature, differs) {
+		return nil
+	}
+	problem := fmt.Sprintf("label %s has the same value in all %d rows", c.Schema.Label, len(mature))
+	if slices.ContainsFunc(all, differs) {
+		return usererr.WithHint(fmt.Errorf("%s that are older than the label delay of %s", problem,
+			c.Schema.LabelDelay), "export older rows too, or shorten the label delay")
+	}
+	return usererr.WithHint(fmt.Errorf("%s, so there is nothing to learn", problem),
+		"export rows with other outcomes too, or check how the schema defines the label")
+}
 
 // describeLabel records what the label's values mean.
 func (r *Result) describeLabel(c Config) {

@@ -21,10 +21,10 @@ import (
 )
 
 // orderLines returns an export with one to three lines per order. A high total makes a return
-// likelier, by the given weight. The status and the refund are known only afterwards, and are reset
-// if the orders are open.
+// likelier, by the given weight. The status, the refund and the time of the last update are known
+// only afterwards, and are reset if the orders are open.
 func orderLines(rng *rand.Rand, first, orders int, weight float64, open bool) []byte {
-	text := []byte("order_id,ordered,total,shipping,line,price,status,refund,returned\n")
+	text := []byte("order_id,ordered,updated_at,total,shipping,line,price,status,refund,returned\n")
 	for i := first; i < first+orders; i++ {
 		total, shipping := 20+380*rng.Float64(), 2+13*rng.Float64()
 		returned := rng.Float64() < 1/(1+math.Exp(.5-weight*(total-210)/110))
@@ -32,13 +32,18 @@ func orderLines(rng *rand.Rand, first, orders int, weight float64, open bool) []
 		if returned == (rng.Float64() < .9) {
 			status, refund = "disputed", total*rng.Float64()
 		}
-		if open {
-			status, refund = "pending", 0
+		at := time.Date(2025, 3, 1, i, rng.IntN(60), 0, 0, time.UTC)
+		updated := at.Add(time.Duration(48+rng.IntN(120)) * time.Hour)
+		if returned {
+			updated = updated.AddDate(0, 0, 3)
 		}
-		at := time.Date(2025, 3, 1, i, rng.IntN(60), 0, 0, time.UTC).Format(time.DateTime)
+		if open {
+			status, refund, updated = "pending", 0, at.Add(time.Duration(rng.IntN(30))*time.Minute)
+		}
 		for line := range 1 + rng.IntN(3) {
-			text = fmt.Appendf(text, "A-%d,%s,%.2f,%.2f,%d,%d,%s,%.2f,%v\n", 70000+i, at, total, shipping,
-				line+1, 5+rng.IntN(85), status, refund, returned)
+			text = fmt.Appendf(text, "A-%d,%s,%s,%.2f,%.2f,%d,%d,%s,%.2f,%v\n", 70000+i,
+				at.Format(time.DateTime), updated.Format(time.DateTime), total, shipping, line+1,
+				5+rng.IntN(85), status, refund, returned)
 		}
 	}
 	return text

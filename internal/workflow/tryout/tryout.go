@@ -106,8 +106,9 @@ type Result struct {
 	BestModel *Model  `json:"-"` // the model named by Best
 
 	task            task.Task
-	nodePerFile     bool // each file is one node
-	lacksNodeColumn bool // the nodes' data differ, but no column identifies a row's node
+	inputsDigest    string // see job.Backtest.Inputs
+	nodePerFile     bool   // each file is one node
+	lacksNodeColumn bool   // the nodes' data differ, but no column identifies a row's node
 
 	englishEncoder bool // true if one of the text encoders supports only English
 }
@@ -181,7 +182,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	r.nodePerFile, r.Split, r.Series = len(c.Files) > 1, f.testSplit, f.series
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation, r.Groups = len(f.data.ValidationRows), f.groups
-	r.Rows.Immature = f.immature
+	r.Rows.Immature, r.inputsDigest = f.immature, job.InputsDigest(c.Schema)
 	r.describeLabel(c)
 	var failures []error
 	for _, one := range candidates(f.data) {

@@ -78,6 +78,11 @@ func TestShopsThatDifferAreEvaluatedByTheirPersonalModels(t *testing.T) {
 			t.Errorf("%s is chosen, but %s is better on the validation rows", r.Best, m.Name)
 		}
 	}
+	r.Split.Newest = true
+	shared := fmt.Sprintf("value: %f,", r.BestModel.Shared.primary())
+	if key := string(r.BacktestKey()); !strings.Contains(key, shared) {
+		t.Errorf("no %q in %s", shared, key)
+	}
 	if note := r.SharedNote(); !strings.Contains(note, "without personalisation: network 4.") {
 		t.Error(note)
 	}

@@ -182,6 +182,10 @@ func newSubmission(
 	// The backtest was computed from the rows without noise or masks.
 	if jobspec.Declare(s.Spec).Guarded() {
 		s.Backtest = nil
+	} else if j.Backtest.Stale(s.schema) {
+		s.Backtest = nil
+		fmt.Fprintf(stderr, "%s: the backtest is left out, because the schema's label or inputs have "+
+			"changed; remove the key, or copy it from a new run of choir try --schema\n", path)
 	}
 	if j.Rounds > s.Spec.Rounds {
 		fmt.Fprintf(stderr, "%s: with %s, the job runs %d round instead of %d\n", path,

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
@@ -63,26 +64,17 @@ func readCells(
 
 // fieldsOf returns the position of each column in a header, or -1. It prefers exact names.
 func fieldsOf(columns []*column, header []string) (fields []int) {
-	keys := make([]string, len(header))
-	for i, name := range header {
-		keys[i] = headerKey(name)
-	}
 	for _, c := range columns {
 		at := slices.Index(header, c.Name)
 		for _, name := range append([]string{c.Name}, c.Aliases...) {
 			if at < 0 {
-				at = slices.Index(keys, headerKey(name))
+				at = slices.IndexFunc(header, func(own string) bool { return infer.SameName(own, name) })
 			}
 		}
 		fields = append(fields, at)
 	}
 	return fields
 }
-
-var nameSeparators = strings.NewReplacer(" ", "", "_", "", "-", "")
-
-// headerKey returns the same text for names such as "Order ID" and "order_id".
-func headerKey(name string) string { return nameSeparators.Replace(schemas.Folded(name)) }
 
 // readRecords reads a CSV file, a Parquet file or a workbook.
 func readRecords(

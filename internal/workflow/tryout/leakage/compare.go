@@ -111,17 +111,6 @@ func (t *table) difference(c *column) *difference {
 // isBlank reports whether a value is empty, zero or false.
 func (c *column) isBlank(value int32) bool { return value == empty || c.values[value] == "0" }
 
-// lateDate is like difference, for a date that is not an input yet. It is stricter: a date is also
-// late if only some of the open rows lack it, as when a few orders still wait for their payment.
-func (t *table) lateDate(c *column) *difference {
-	d := t.differenceIn(c, empty)
-	if d.open.hits == d.open.rows || t.farAbove(d.open, d.labelled) ||
-		d.open.rate() > d.labelled.rate()+.1 && t.significant(d.open, d.labelled, 1) {
-		return d
-	}
-	return t.difference(c)
-}
-
 func (d *difference) finding() Finding {
 	var values []string
 	for _, value := range d.values {

@@ -4,6 +4,7 @@
 //
 // An input is late if most open rows lack it or hold a placeholder, while labelled rows do not
 // (compare.go). It is not late if the calendar or the shop explains the difference (explain.go).
+// A date is also late if the outcome moves it (dates.go).
 // The check reads cells rather than rows of the schema, because open rows need not fit the schema.
 package leakage
 
@@ -42,8 +43,8 @@ const minOpenRows = 10
 var ErrNoInputs = errors.New("no input is left")
 
 // Review compares the labelled rows with the open rows. Unless c.Fixed is set, it moves late inputs
-// to the draft's ignore list, and adds the suggested dates that open rows have. The report is nil
-// if the rows have no inputs that could be late, as with images or a purchase history.
+// to the draft's ignore list, and adds the suggested dates that are not late. The report is nil if
+// the rows have no inputs that could be late, as with images or a purchase history.
 func Review(d *infer.Draft, c Config) (*Report, error) {
 	inputs, dates := candidates(d)
 	if len(inputs)+len(dates) == 0 || c.Files[0].Format == readers.FormatText {
@@ -65,21 +66,25 @@ func Review(d *infer.Draft, c Config) (*Report, error) {
 		r.LacksTime = t.time.Name
 	}
 	for _, input := range t.inputs[:len(inputs)] {
-		kept := func(name string) bool { return headerKey(name) == headerKey(input.Name) }
-		switch diff := t.difference(input); {
-		case diff == nil:
-		case t.explains(diff):
+		kept := func(name string) bool { return infer.SameName(name, input.Name) }
+		late := t.movedDate(input)
+		if diff := t.difference(input); diff != nil && !t.explains(diff) {
+			late = new(diff.finding())
+		} else if diff != nil && late == nil {
 			r.Explained = append(r.Explained, diff.finding())
+		}
+		switch {
+		case late == nil:
 		case c.Fixed || slices.ContainsFunc(c.Keep, kept):
-			r.Kept = append(r.Kept, diff.finding())
+			r.Kept = append(r.Kept, *late)
 		default:
-			r.Excluded = append(r.Excluded, diff.finding())
+			r.Excluded = append(r.Excluded, *late)
 		}
 	}
 	for _, date := range t.inputs[len(inputs):] {
-		if diff := t.lateDate(date); diff != nil {
-			r.Excluded = append(r.Excluded, diff.finding())
-		} else if r.LacksTime == "" {
+		if late := t.lateDate(date); late != nil {
+			r.Excluded = append(r.Excluded, *late)
+		} else if r.LacksTime == "" && len(t.offsets(date, t.open)) > 0 {
 			r.Added = append(r.Added, date.Name)
 		}
 	}
@@ -112,10 +117,11 @@ func (r *Report) apply(d *infer.Draft) error {
 		return nil
 	}
 	for _, f := range r.Excluded {
-		d.Exclude(f.Column, "target leakage: "+f.Reason+"; to use it as an input, pass --keep")
+		infer.Exclude(d, f.Column,
+			"target leakage: "+f.Reason+"; to use it as an input, pass --keep")
 	}
 	for _, name := range r.Added {
-		d.Include(name, "open rows have this date, so it is known at prediction time")
+		infer.Include(d, name, "open rows have this date, so it is known at prediction time")
 	}
 	if d.Schema.Features() == 0 {
 		return fmt.Errorf("%w for predicting %s, because these columns are filled in only after the "+

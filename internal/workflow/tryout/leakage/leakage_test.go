@@ -61,6 +61,12 @@ func (o order) at() time.Time {
 func (o order) chance(p float64) bool        { return o.Float64() < p }
 func (o order) oneOf(words ...string) string { return words[o.IntN(len(words))] }
 
+// after returns a time that follows the order's by a normally distributed number of days.
+func (o order) after(days int, deviation float64) string {
+	offset := max(0, float64(days)+deviation*o.NormFloat64()) * float64(24*time.Hour)
+	return o.at().Add(time.Duration(offset)).Format(time.DateTime)
+}
+
 func when[T any](condition bool, yes, no T) T {
 	if condition {
 		return yes
@@ -242,6 +248,18 @@ func TestSuggestedDates(t *testing.T) {
 		"shipped":  {func(o order) any { return when(o.open && o.chance(.6), "", due(o)) }, false},
 		"approved": {func(o order) any { return when(o.open && o.chance(.08), "", due(o)) }, false},
 		"epoch":    {func(o order) any { return when(o.open, "1970-01-01", due(o)) }, false},
+
+		"a longer promise":  {func(o order) any { return o.after(when(o.open, 28, 23), 9) }, true},
+		"a shorter promise": {func(o order) any { return o.after(when(o.open, 14, 23), 8) }, true},
+		"few express orders are open": {func(o order) any {
+			return o.after(when(o.chance(when(o.open, .05, .3)), 2, 6), 0)
+		}, true},
+		"the last event":         {func(o order) any { return o.after(when(o.open, 0, 7), .5) }, false},
+		"a later event":          {func(o order) any { return o.after(when(o.open, 3, 10), 3) }, false},
+		"an overwritten promise": {func(o order) any { return o.after(when(o.open, 23, 10), 5) }, false},
+		"moved by a rare outcome": {func(o order) any {
+			return o.after(when(!o.open && o.chance(.2), 5, 0), .01)
+		}, false},
 	} {
 		d := draft(t, kg)
 		d.Schema.Ignore = []string{"x"}
@@ -252,6 +270,36 @@ func TestSuggestedDates(t *testing.T) {
 			isInput != (len(d.Ignored) == 0) || !isInput && d.Ignored[0].As != nil {
 			t.Errorf("%s: %+v, %+v", name, r, d.Ignored)
 		}
+	}
+}
+
+// The open rows look like closed rows, so only the name can tell.
+func TestDatesThatAreNamedAfterChangesStayIgnored(t *testing.T) {
+	text := export(1, 500, from(400), func(o order) any { return o.after(5, 1) })
+	for name, input := range map[string]bool{"updated_at": false, "LastEvent": false,
+		"Date Modified": false, "closed-on": false, "修改时间": false, "最后操作时间": false,
+		"latest-ship-date": true, "最晚发货时间": true} {
+		d := draft(t, kg)
+		d.Schema.Ignore = []string{name}
+		d.Ignored = []infer.Ignored{{Name: name, As: &schemas.Column{Name: name, Since: "at", Max: 9}}}
+		r := review(t, d, Config{Files: []File{write(t, strings.Replace(text, ",x", ","+name, 1))}})
+		if input != (r.Added != nil) || input != (r.Excluded == nil) {
+			t.Errorf("%s: %+v", name, r)
+		}
+	}
+}
+
+func TestADateThatIsAnInputAlready(t *testing.T) {
+	check := func(x func(order) any) *Report {
+		return review(t, draft(t, kg+`, {name: x, since: at, min: -999, max: 99}`),
+			Config{Files: []File{write(t, export(1, 500, from(400), x))}, Fixed: true})
+	}
+	r := check(func(o order) any { return o.after(when(o.open, 0, 7), .5) })
+	if columnsOf(r.Kept) != "x" {
+		t.Errorf("the last event: %+v", r)
+	}
+	if r := check(func(order) any { return "2025-05-01" }); r.Kept != nil {
+		t.Errorf("a launch date: %+v", r)
 	}
 }
 
@@ -289,7 +337,8 @@ func TestRowsWithinTheLabelDelayExplainNothing(t *testing.T) {
 	refund := func(o order) any { return when(!o.open && o.i < 1600 && o.chance(.3), "9", "") }
 	d := draft(t, number)
 	d.Schema.LabelDelay = "40d"
-	r := review(t, d, Config{Files: []File{write(t, export(1, 2000, from(2000), refund))},
+	const mistyped = "2205-01-01 00:00:00,no,1,\n"
+	r := review(t, d, Config{Files: []File{write(t, export(1, 2000, from(2000), refund)+mistyped)},
 		Open: []File{write(t, strings.ReplaceAll(export(2, 200, from(0), refund), "2025", "2027"))}})
 	if columnsOf(r.Excluded) != "x" {
 		t.Errorf("%+v", r)

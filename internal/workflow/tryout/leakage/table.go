@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"choir.example/internal/data/readers"
@@ -22,6 +21,7 @@ type table struct {
 	label             *column
 	time, group, shop *column
 	all               []*column
+	dates             []*column // the columns that are measured from the time column
 
 	labelled []*row // in time order, or in file order if there are no times
 	byShop   []*row // the labelled rows of one shop after another, in file order
@@ -41,8 +41,10 @@ const empty = 0
 
 type row struct {
 	values []int32
-	time   float64 // NaN if unknown
-	shop   string  // empty if unknown
+	// offsets holds the seconds from the row's time to each of table.dates, or NaN.
+	offsets []float64
+	time    float64 // NaN if unknown
+	shop    string  // empty if unknown
 }
 
 // readTable reads the labelled and the open rows.
@@ -68,7 +70,7 @@ func readTable(s *schemas.Schema, inputs []schemas.Column, c Config) (*table, er
 		if err != nil {
 			return nil, err
 		}
-		t.addShop(file.Path, rows, schemas.LabelDelay(s))
+		t.addShop(file.Path, rows, s)
 	}
 	if len(c.Open) > 0 {
 		t.open = nil
@@ -93,23 +95,21 @@ func (t *table) add(c schemas.Column) *column {
 	added := &column{Column: c, at: len(t.all), values: []string{""},
 		numbers: map[string]int32{"": empty}}
 	t.all = append(t.all, added)
+	if c.Since != "" {
+		t.dates = append(t.dates, added)
+	}
 	return added
 }
 
 // addShop divides a shop's rows into labelled and open ones. A labelled row that is younger than
 // the label delay is neither, because it may or may not have its outcome.
-func (t *table) addShop(name string, rows []*row, delay time.Duration) {
-	var newest time.Time
-	for _, r := range rows {
-		if at := schemas.StoredTime(r.time); at.After(newest) {
-			newest = at
-		}
-	}
+func (t *table) addShop(name string, rows []*row, s *schemas.Schema) {
+	immature := schemas.Immature(s, rows, func(r *row) float64 { return r.time })
 	for _, r := range rows {
 		r.shop = cmp.Or(r.shop, name)
 		if !t.label.Filled && r.values[t.label.at] == empty {
 			t.open = append(t.open, r)
-		} else if newest.Sub(schemas.StoredTime(r.time)) >= delay {
+		} else if !immature(r) {
 			t.labelled = append(t.labelled, r)
 		}
 	}
@@ -128,7 +128,12 @@ func (t *table) read(file File, s *schemas.Schema) (rows []*row, absent []bool, 
 			r.time = timeOf(probes[t.time.at], cells[t.time.at])
 		}
 		for k, c := range t.all {
-			r.values[k] = c.number(c.canonical(probes[k], cells[k], r.time))
+			offset := math.NaN()
+			if c.Since != "" {
+				offset = secondsBetween(r.time, timeOf(probes[k], cells[k]))
+				r.offsets = append(r.offsets, offset)
+			}
+			r.values[k] = c.number(c.canonical(probes[k], cells[k], offset))
 		}
 		if t.shop != nil {
 			r.shop = t.shop.values[r.values[t.shop.at]]
@@ -153,8 +158,8 @@ func (t *table) read(file File, s *schemas.Schema) (rows []*row, absent []bool, 
 const anyDate, earlierDate = "a date", "an earlier date"
 
 // canonical returns the same text for cells that mean the same, also in files of different formats.
-// `start` is the row's time.
-func (c *column) canonical(p *parse.Probe, text string, start float64) string {
+// `offset` is the seconds from the row's time to the cell's date, or NaN.
+func (c *column) canonical(p *parse.Probe, text string, offset float64) string {
 	const day = 24 * 60 * 60
 	var x [1]float64
 	switch isDate := c.Kind == schemas.Time || c.Since != ""; {
@@ -162,7 +167,7 @@ func (c *column) canonical(p *parse.Probe, text string, start float64) string {
 		schemas.IsMissingWord(text) && c.Kind == schemas.Category &&
 			!slices.Contains(c.Categories, text):
 		return ""
-	case c.Since != "" && timeOf(p, text) < start-day:
+	case offset < -day:
 		return earlierDate
 	case isDate && strings.ContainsFunc(text, unicode.IsDigit):
 		return anyDate

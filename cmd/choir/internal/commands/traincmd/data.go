@@ -115,12 +115,6 @@ func (r *rowReader) read(ctx context.Context, t *cli.Terminal) (_ *central.Rows,
 	if err != nil {
 		return nil, rowsfile.WithHint(err)
 	}
-	immature, note := datasets.Immature(rows.Schema, slices.Concat(rows.Train, rows.Test))
-	rows.Train, rows.Test = slices.DeleteFunc(rows.Train, immature),
-		slices.DeleteFunc(rows.Test, immature)
-	if note != "" {
-		r.skipped[0].Warnings = append(r.skipped[0].Warnings, c.Data+": "+note)
-	}
 	truncated, err := r.encoders.Put(ctx, t, rows.Schema, slices.Concat(rows.Train, rows.Test))
 	encoderloader.WarnTruncated(t, truncated)
 	rows.Schema = rows.Schema.WithZone(cmp.Or(r.skipped[0].Zone, rows.Schema.Zone()))
@@ -150,6 +144,8 @@ func (r *rowReader) readFile(path string, schema *schemas.Schema) (rows []schema
 	if err != nil {
 		return nil, err
 	}
+	rows, warning, err := datasets.Mature(schema, path, rows, datasets.RowTime(schema))
+	skipped.Warnings = append(skipped.Warnings, warning...)
 	r.skipped = append(r.skipped, skipped)
-	return rows, nil
+	return rows, err
 }

@@ -67,9 +67,23 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 		"the probability that rating is angry.")
 	want(file("report.html"), "only afterwards: parcel, fee")
 	want(file("schema.yaml"), "- parcel  # target leakage: it is empty in 100 %")
-	want(file("job.yaml"), `backtest: {metric: "auc", value: `, `rows: 40, from: "2025-05-20"}`)
-	if _, err := jobfile.Read("out/job.yaml", jobfile.Overrides{}, io.Discard); err != nil {
-		t.Error(err)
+	want(file("job.yaml"), `backtest: {metric: "auc", value: `, `rows: 40, from: "2025-05-20", inputs`)
+	// The backtest outlives a wider range, but not the loss of an input.
+	schema := file("schema.yaml")
+	for text, sent := range map[string]bool{schema: true,
+		strings.Replace(schema, "max: ", "max: 9", 1):                       true,
+		strings.Replace(schema, "  - {name: at_weekday", "# at_weekday", 1): false} {
+		if err := os.WriteFile("out/schema.yaml", []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var notes strings.Builder
+		s, err := jobfile.Read("out/job.yaml", jobfile.Overrides{}, &notes)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if sent != (s.Backtest != nil) || sent == strings.Contains(notes.String(), "backtest") {
+			t.Errorf("backtest %v, notes %q for\n%s", s.Backtest, &notes, text)
+		}
 	}
 
 	c := &Command{Open: []string{"open.csv"}}
