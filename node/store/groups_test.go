@@ -174,8 +174,13 @@ func TestAGroupHasOneOwner(t *testing.T) {
 	file := head + "1,a,7,0\n2,b,7,1\n3,c,,1\n4,a,8,0\n"
 	_, imported := s.Import(t.Context(), strings.NewReader(file), Source{})
 	_, appended := s.Append(t.Context(), strings.NewReader(file), Source{}, "")
-	if strings.Count(fmt.Sprint(imported, appended), message) != 2 {
+	if strings.Count(fmt.Sprint(imported, appended), "5: the customer differs") != 2 {
 		t.Error(imported, appended)
+	}
+	var skipping Source
+	skipping.CSV.SkipBad = 1
+	if got := importOrders(t, s, file, skipping); got.Skipped.Rows != 1 {
+		t.Errorf("%+v", got)
 	}
 
 	// The stored rows may have inherited values for as long as they exist.

@@ -74,12 +74,13 @@ type Ignored struct {
 // is bounded regardless of the file's length. The schema lists no values that look like personal
 // data, and lists rare values only for the label.
 func FromReader(f readers.Format, r io.Reader, name string, how readers.CSV) (*Draft, error) {
-	d := &drafter{name: name, how: how, byName: map[string]int{}}
-	if err := d.read(f, r); err != nil {
-		return nil, err
-	}
-	return d.draft()
+	return FromOneFile(f, File{name, stream{r}, how}, JointOptions{Choices: Choices{Group: None}})
 }
+
+// stream is a file that can be read only once.
+type stream struct{ io.Reader }
+
+func (stream) Seek(int64, int) (int64, error) { return 0, errors.ErrUnsupported }
 
 // FromFile is like [FromReader] but accepts options. It also tries to detect the file's encoding,
 // number format, date format, invalid cells and groups of rows. After a detection it rereads the
@@ -227,7 +228,7 @@ func (d *drafter) draft() (*Draft, error) {
 	if err := out.Schema.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: cannot draft a schema: %w", d.name, err)
 	}
-	out.Key, out.Owner = d.suggestKey(out.Schema), d.suggestOwner(out.Schema)
+	out.Owner = d.suggestOwner(out.Schema)
 	if err := d.validateFile(out); err != nil {
 		return nil, err
 	}
@@ -411,9 +412,10 @@ func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
 			return line, nil, err
 		}
 		d.line = line
-		d.inherits.fill(
-			func(name string) string { return columns[d.byName[name]].filledText(fields[d.byName[name]]) },
-			func(name, text string) { fields[d.byName[name]] = text })
+		d.inherits.fill(func(name string) (any, bool) {
+			at := d.byName[name]
+			return fields[at], columns[at].isEmpty(fields[at])
+		}, func(name string, v any) { fields[d.byName[name]] = parse.CellText(v) })
 		for i, text := range fields {
 			if columns[i].name == "" {
 				continue

@@ -17,6 +17,7 @@ var durationNames = regexp.MustCompile(
 type durationRange struct {
 	rejected  bool
 	low, high float64 // in seconds; the range includes 0
+	negative  int     // number of negative values
 }
 
 func (r *durationRange) add(text string) {
@@ -25,6 +26,9 @@ func (r *durationRange) add(text string) {
 	}
 	d, ok := schemas.ParseDuration(text)
 	r.rejected, r.low, r.high = !ok, min(r.low, d.Seconds()), max(r.high, d.Seconds())
+	if d < 0 {
+		r.negative++
+	}
 }
 
 // isDurations reports whether the column holds durations. If all values could also be times of day,
@@ -34,9 +38,8 @@ func (p *profile) isDurations() bool {
 		(!p.fits(schemas.Time) || p.header.Measure || durationNames.MatchString(p.name))
 }
 
-// asDuration makes a column of durations numeric. It returns the sampled durations in seconds, in
-// increasing order, together with the ends of the column's range.
-func (p *profile) asDuration() []float64 {
+// asDuration makes a column of durations numeric.
+func (p *profile) asDuration() {
 	p.measured = make([]float64, len(p.sample))
 	for i, text := range p.sample {
 		p.measured[i] = math.NaN()
@@ -44,9 +47,7 @@ func (p *profile) asDuration() []float64 {
 			p.measured[i] = d.Seconds()
 		}
 	}
-	seconds := sortedNumbers(append(slices.Clip(p.measured), p.durations.low, p.durations.high))
-	p.asElapsed(seconds)
-	return seconds
+	p.asElapsed(sortedNumbers(append(slices.Clip(p.measured), p.durations.low, p.durations.high)))
 }
 
 // asElapsed makes the column numeric, with a unit and a range for the given sorted seconds. The

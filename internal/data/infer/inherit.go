@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 )
 
@@ -104,38 +106,90 @@ func firstRowsOnly(repeats []repeat, cells []string) (groups int, ok bool) {
 type inheritance struct {
 	group   string
 	columns []string
-	firsts  map[string][]string // the inherited cells of each group
+	firsts  map[string][]any // the inherited cells of each group
 }
 
-// fill completes one row. `cell` returns a column's text, or "" if it is empty. `set` replaces it.
-func (h *inheritance) fill(cell func(name string) string, set func(name, text string)) {
+// fill completes one row. `cell` returns a column's field or JSON value, and whether it is empty.
+// `set` replaces it.
+func (h *inheritance) fill(cell func(name string) (any, bool), set func(name string, v any)) {
 	if h.columns == nil {
 		return
 	}
-	group := schemas.WithoutPoint(cell(h.group))
+	id, ungrouped := cell(h.group)
+	if ungrouped {
+		return
+	}
+	group := schemas.WithoutPoint(schemas.Composed(strings.TrimSpace(parse.CellText(id))))
 	first, seen := h.firsts[group]
 	for i, name := range h.columns {
-		switch text := cell(name); {
+		switch v, empty := cell(name); {
 		case !seen:
-			first = append(first, strings.Clone(text))
-		case text == "" && first[i] != "":
+			if text, ok := v.(string); ok {
+				v = strings.Clone(text) // a field shares the memory of its whole line
+			}
+			first = append(first, v)
+		case empty && first[i] != nil:
 			set(name, first[i])
 		}
 	}
 	if h.firsts == nil {
-		h.firsts = map[string][]string{}
+		h.firsts = map[string][]any{}
 	}
-	if !seen && group != "" {
+	if !seen {
 		h.firsts[strings.Clone(group)] = first
 	}
 }
 
-// filledText returns a cell's trimmed text, or "" if it marks a missing value.
-func (p *profile) filledText(text string) string {
-	if text = strings.TrimSpace(text); schemas.IsMissingWord(text) || p.probe.IsMissing(text) {
-		return ""
+// isEmpty reports whether an import lets a cell inherit. p is nil for a column that is still new.
+func (p *profile) isEmpty(cell any) bool {
+	text := strings.TrimSpace(parse.CellText(cell))
+	return schemas.IsBlank(text) || p != nil && p.probe.IsMissing(text)
+}
+
+// laterOwners examines the later rows of a file's groups, if the schema has columns that inherit.
+// It counts the rows that inherit their owner, and lists those that name another owner than their
+// first row.
+func (c *collection) laterOwners(s *schemas.Schema, file int) (inherited int, others []int) {
+	k := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Owner && !c.Group })
+	if k < 0 || !schemas.Inherits(s) || c.column(s.Columns[k].Name).in[file] == nil {
+		return 0, nil
 	}
-	return text
+	ids := func(column string) []string {
+		cells := c.files[file].cells(c.column(column).in[file])
+		for i, text := range cells {
+			cells[i] = schemas.WithoutPoint(text)
+		}
+		return cells
+	}
+	owners := ids(s.Columns[k].Name)
+	for _, r := range repeatsIn(ids(c.group)) {
+		switch owners[r.row] {
+		case owners[r.first]:
+		case "":
+			inherited++
+		default:
+			others = append(others, r.row)
+		}
+	}
+	return inherited, others
+}
+
+// skipOtherOwners makes imports skip the rows that would inherit from another customer's row.
+func (c *collection) skipOtherOwners(out *Draft) {
+	for i, e := range c.files {
+		_, rows := c.laterOwners(out.Schema, i)
+		if rows == nil {
+			continue
+		}
+		e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+e.outlierRows+len(rows)+c.undated(out.Schema, i))
+		if len(c.files) == 1 {
+			out.How.SkipBad = e.how.SkipBad
+		}
+		name, line := e.locator.Place(e.name, e.lines[rows[0]])
+		out.Warnings = append(slices.Clip(out.Warnings), fmt.Sprintf("%s:%d: the customer differs from "+
+			"that on the first line with the same %s (%s in total); such rows are skipped; correct them, "+
+			"or pass --skip-bad N to later imports", name, line, c.group, format.Count(len(rows), "row")))
+	}
 }
 
 // markInherited sets Inherit in the draft's columns and suggestions, and adds the group column. A

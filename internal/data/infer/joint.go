@@ -53,9 +53,7 @@ type collection struct {
 
 	choices   Choices
 	anyTime   bool
-	single    bool   // whether the schema is for a single node; see FromOneFile
-	owner     string // the name of the owner column, if the caller gave one
-	noOwner   bool
+	single    bool     // whether the schema is for a single node; see FromOneFile
 	group     string   // the name of the group column, if any
 	inherited []string // the names of the columns that inherit
 }
@@ -82,10 +80,7 @@ func (e *nodeFile) rewind() error {
 
 func newCollection(f readers.Format, files []File, options JointOptions) *collection {
 	c := &collection{format: f, options: options.DraftOptions, choices: options.Choices,
-		anyTime: options.AnyTime, noOwner: options.Choices.Owner == None}
-	if !c.noOwner {
-		c.owner = options.Choices.Owner
-	}
+		anyTime: options.AnyTime}
 	for _, file := range files {
 		c.files = append(c.files,
 			&nodeFile{drafter: &drafter{name: file.Name, how: file.How}, file: file.Reader})
@@ -143,8 +138,7 @@ func (c *collection) draft() (*Draft, error) {
 	if !c.single {
 		warnings = append(c.rareClassWarnings(out.Schema), warnings...)
 	}
-	out.Warnings = slices.Concat(c.skipOutliers(out.Schema), warnings, out.Warnings)
-	c.withdrawSuggestions(out)
+	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, out.Warnings)
 	c.skipUndated(out.Schema)
 	c.markUnlabelled(out.Schema)
 	if len(c.files) == 1 {
@@ -249,13 +243,21 @@ func (p *profile) dateSeparator() byte {
 // skipUndated makes imports skip the rows that have no timestamp, if the schema has a required time
 // column. It raises the number of invalid rows that each file may have (SkipBad).
 func (c *collection) skipUndated(s *schemas.Schema) {
-	at := slices.IndexFunc(s.Columns,
-		func(c schemas.Column) bool { return c.Kind == schemas.Time && c.Required })
-	for i := 0; at >= 0 && i < len(c.files); i++ {
-		if e, p := c.files[i], c.column(s.Columns[at].Name).in[i]; p != nil {
-			e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+e.outlierRows+p.missing(e.rows))
+	for i, e := range c.files {
+		if n := c.undated(s, i); n > 0 {
+			e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+e.outlierRows+n)
 		}
 	}
+}
+
+// undated counts a file's rows that lack a required time.
+func (c *collection) undated(s *schemas.Schema, file int) int {
+	at := slices.IndexFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Time && c.Required })
+	if at < 0 || c.column(s.Columns[at].Name).in[file] == nil {
+		return 0
+	}
+	return c.column(s.Columns[at].Name).in[file].missing(c.files[file].rows)
 }
 
 // fit detects, for each file, the format options that make the file match the schema s. Options
@@ -295,7 +297,7 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	if out.Warnings, err = c.borrowDateOrder(); err != nil {
 		return nil, err
 	}
-	out.Warnings = append(out.Warnings, c.skipOutliers(s)...)
+	out.Warnings = append(out.Warnings, c.skipOutliers(out)...)
 	c.match()
 	if label := c.column(s.Label); label != nil && positive != "" && len(c.files) > 1 {
 		if err := c.givePositive(label, positive); err != nil {

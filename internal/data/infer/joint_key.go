@@ -47,7 +47,6 @@ var (
 // none, the schema gets no key. It returns an error if the files cannot be imported even without a
 // key.
 func (c *collection) setKey(all *drafter, out *Draft) error {
-	out.Key = nil
 	if c.choices.Key != nil {
 		return c.setChosenKey(out)
 	}
@@ -141,7 +140,7 @@ func (c *collection) isComplete(s *sharedColumn) bool {
 //   - the columns of a log of customer interactions;
 //   - the date of a time series.
 func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColumn) {
-	if all.rows < minKeyRows {
+	if all.rows < fewRows || all.rows < minKeyRows && !c.single {
 		return nil
 	}
 	var ids, lines, things, log []*sharedColumn
@@ -237,6 +236,9 @@ func (c *collection) isRowCounter(s *sharedColumn, rows int) bool {
 	// have been filtered.
 	const start, sparse = 10, 10
 	counts := rowNumbers.MatchString(s.name)
+	if c.single { // the user must confirm the key, and knows whether its numbers restart
+		return counts
+	}
 	c.each(s, func(e *nodeFile, p *profile) {
 		low, high, next := math.Inf(1), math.Inf(-1), p.recorded.reader()
 		for range e.logged {

@@ -127,16 +127,6 @@ func (c *collection) mayBeTypos(e *nodeFile, words []string) bool {
 		func(word string) bool { return nearest.Word(word, words[:2]) == "" })
 }
 
-// withdrawSuggestions removes the suggested definitions that an outlier would not fit.
-func (c *collection) withdrawSuggestions(out *Draft) {
-	for i, ignored := range out.Ignored {
-		if ignored.As != nil && ignored.As.Since != "" && slices.ContainsFunc(c.files,
-			func(e *nodeFile) bool { return e.outlierWords(ignored.Name) != nil }) {
-			out.Ignored[i].As = nil
-		}
-	}
-}
-
 // hasFrequentWord reports whether one of the suspected typos occurs so often in some file that it
 // is probably a real class.
 func (s *outliers) hasFrequentWord(column *sharedColumn) bool {
@@ -245,12 +235,16 @@ func (d *drafter) outlierWords(column string) []string {
 }
 
 // skipOutliers sets each file's format options so that an import tolerates the outliers in the
-// schema's columns. It returns a warning for each affected column.
-func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
+// schema's columns, and in the dates that the draft suggests as inputs. It returns a warning for
+// each affected column.
+func (c *collection) skipOutliers(d *Draft) (warnings []string) {
 	for _, e := range c.files {
 		bad := map[int]bool{}
 		for _, s := range e.outliers {
-			if !s.matters(schema) {
+			skipped := "; such rows are skipped"
+			if s.inSuggestedDate(d) {
+				skipped += " if the column becomes an input"
+			} else if !s.matters(d.Schema) {
 				continue
 			}
 			var empty, others []string
@@ -274,8 +268,8 @@ func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 					dialects.FlagText("missing", e.how.Missing))
 			}
 			if others != nil {
-				warnings = append(warnings, e.describe(s, others)+
-					"; such rows are skipped; correct them, or pass --skip-bad N to later imports")
+				warnings = append(warnings, e.describe(s, others)+skipped+
+					"; correct them, or pass --skip-bad N to later imports")
 			}
 		}
 		if len(bad) > 0 {
@@ -294,6 +288,13 @@ func (s *outliers) matters(schema *schemas.Schema) bool {
 		listed := slices.ContainsFunc(c.Categories, func(w string) bool { return s.rows[w] != nil })
 		return named && !listed && !c.Filled && c.OneOf == nil && (c.Kind == schemas.Numeric ||
 			c.Kind == schemas.Time || c.Kind == schemas.Boolean || c.Name == schema.Label)
+	})
+}
+
+// inSuggestedDate reports whether the cells are in an ignored date that open rows may make an input.
+func (s *outliers) inSuggestedDate(d *Draft) bool {
+	return slices.ContainsFunc(d.Ignored, func(c Ignored) bool {
+		return c.As != nil && c.As.Since != "" && sameName(c.Name, s.column)
 	})
 }
 

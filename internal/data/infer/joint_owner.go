@@ -14,13 +14,21 @@ import (
 // customer's rows. A schema that is inferred from several files gets an owner column automatically.
 // For a single file, an owner column is only suggested.
 
+// givenOwner returns the column that the caller named as the owner column, or nil.
+func (c *collection) givenOwner() *sharedColumn {
+	if c.choices.Owner == None {
+		return nil
+	}
+	return c.column(c.choices.Owner)
+}
+
 // markOwner marks the column that the caller named as the owner column. The draft then treats it as
 // personal data, regardless of its name and values.
 func (c *collection) markOwner() error {
-	if c.owner == "" {
+	owner := c.givenOwner()
+	if owner == nil {
 		return nil
 	}
-	owner := c.column(c.owner)
 	if owner == c.column(c.options.Label) {
 		return fmt.Errorf("--owner: column %s is the label, so it cannot also be the owner column",
 			owner.name)
@@ -53,12 +61,17 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 		return err
 	}
 	if owner == nil {
+		c.skipOtherOwners(out) // a recommender has its owner column already
 		return c.setKey(all, out)
 	}
-	with := *out
+	with, skipBad := *out, map[*nodeFile]int{}
+	for _, e := range c.files {
+		skipBad[e] = e.how.SkipBad
+	}
 	c.setOwner(&with, owner)
 	refusal := c.checkOwnerInAll(owner)
 	if refusal == nil {
+		c.skipOtherOwners(&with)
 		refusal = c.setKey(all, &with)
 	}
 	if refusal == nil {
@@ -66,8 +79,11 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 		*out = with
 		return nil
 	}
-	if c.owner != "" {
+	if c.choices.Owner != "" {
 		return refusal
+	}
+	for e, n := range skipBad {
+		e.how.SkipBad = n
 	}
 	out.Warnings = append(out.Warnings, fmt.Sprintf(
 		"column %s seems to identify customers, but cannot be the owner column: %v", owner.name, refusal))
@@ -77,15 +93,15 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 // chooseOwner returns the ignored column that should become the owner column, or nil if there is
 // none.
 func (c *collection) chooseOwner(all *drafter, out *Draft) (*sharedColumn, error) {
-	s, named := out.Schema, c.column(c.owner)
+	s, named := out.Schema, c.givenOwner()
 	has := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Owner })
 	switch {
-	case has >= 0 && (c.noOwner || c.owner != "" && named.name != s.Columns[has].Name):
+	case has >= 0 && c.choices.Owner != "" && (named == nil || named.name != s.Columns[has].Name):
 		return nil, fmt.Errorf("--owner: a recommender must use its customer column, %s, as the owner "+
 			"column; omit --owner", s.Columns[has].Name)
-	case has >= 0, c.noOwner:
+	case has >= 0:
 		return nil, nil
-	case c.owner != "":
+	case c.choices.Owner != "":
 		return named, nil
 	}
 	var candidates, inAll []*profile
@@ -141,7 +157,12 @@ func (c *collection) withoutIgnoring(
 
 // explainOwner warns of rows without an owner, and of other candidates for the owner column.
 func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
-	if empty := all.rows - owner.all.values; empty > 0 {
+	empty := all.rows
+	for i, e := range c.files {
+		inherited, _ := c.laterOwners(d.Schema, i)
+		empty -= min(e.rows, owner.in[i].values+inherited)
+	}
+	if empty > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s. These rows are used for "+
 			"training, but have no customer id. A node with such rows can confirm only partial erasures. "+
 			"To avoid this, give guest customers an id such as guest",
@@ -149,7 +170,7 @@ func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	}
 	var others []string
 	for _, p := range all.columns {
-		if p != owner.all && p.identifiesCustomers() && c.owner == "" {
+		if p != owner.all && p.identifiesCustomers() && c.choices.Owner == "" {
 			others = append(others, schemas.Quoted(p.name))
 		}
 	}

@@ -48,35 +48,24 @@ func (d *drafter) object(text []byte) error {
 	if err != nil {
 		return err
 	}
-	d.inherits.fill(func(name string) string { return d.memberText(name, values[name]) },
-		func(name, text string) {
-			if _, present := values[name]; !present {
-				names = append(names, name)
-			}
-			values[name] = text
-		})
+	d.inherits.fill(func(name string) (any, bool) {
+		var p *profile
+		if at, known := d.byName[name]; known {
+			p = d.columns[at]
+		}
+		return values[name], p.isEmpty(values[name])
+	}, func(name string, v any) {
+		if _, present := values[name]; !present {
+			names = append(names, name)
+		}
+		values[name] = v
+	})
 	for _, name := range names {
 		if err := d.member(name, values[name]); err != nil {
 			return fmt.Errorf("key %s: %w", schemas.Quoted(name), err)
 		}
 	}
 	return nil
-}
-
-// memberText returns a single JSON value as text, or "" if it is missing.
-func (d *drafter) memberText(name string, v any) string {
-	switch x := v.(type) {
-	case float64:
-		return strconv.FormatFloat(x, 'f', -1, 64)
-	case json.Number, bool:
-		return fmt.Sprint(x)
-	case string:
-		if at, known := d.byName[name]; known {
-			return d.columns[at].filledText(x)
-		}
-		return strings.TrimSpace(x)
-	}
-	return ""
 }
 
 func (d *drafter) member(name string, v any) error {

@@ -37,7 +37,8 @@ func (d *drafter) deriveLabel(p *profile) (derived bool, err error) {
 			schemas.Quoted(p.nonNullWords()[0])))
 		err = d.asCondition(p, schemas.Column{Filled: true})
 	case positive == "" && (p.isDurations() || p.isShortClock()):
-		d.limitNegatives(p, p.asDuration())
+		p.asDuration()
+		d.limitNegatives(p, p.durations, p.values-p.nullWords)
 	case p.column.Kind == schemas.Time && !p.clock:
 		err = d.dateLabelError(p)
 	default:
@@ -158,21 +159,20 @@ func (d *drafter) asElapsedLabel(p *profile) error {
 	first, _ := slices.BinarySearch(offsets, 0)
 	p.asElapsed(offsets[min(first, len(offsets)-1):])
 	p.column.Since = when.name
-	d.limitNegatives(p, offsets)
+	d.limitNegatives(p, durationRange{low: offsets[0], high: offsets[len(offsets)-1], negative: first},
+		len(offsets))
 	return nil
 }
 
-// limitNegatives sets the range of a label with the given sorted durations. A few negative ones are
-// mistakes, and stay outside the range. A job limits each value to the range of its schema.
-func (d *drafter) limitNegatives(p *profile, seconds []float64) {
-	negative, _ := slices.BinarySearch(seconds, 0)
-	low := seconds[0]
-	if negative > 0 && negative <= max(1, len(seconds)/valuesPerNegative) {
-		low = 0
+// limitNegatives sets the range of a label that has the given number of durations. A few negative
+// ones are mistakes, and stay outside the range. A job limits each value to the range of its schema.
+func (d *drafter) limitNegatives(p *profile, r durationRange, values int) {
+	if r.negative > 0 && r.negative <= max(1, values/valuesPerNegative) {
+		r.low = 0
 		d.warn(p, fmt.Sprintf("the duration is negative in %s; training treats it as 0",
-			format.Count(negative, "row")))
+			format.Count(r.negative, "row")))
 	}
-	p.setElapsedRange(low, seconds[len(seconds)-1])
+	p.setElapsedRange(r.low, r.high)
 }
 
 // dateLabelError returns the error for a date as the label. Its hint has the flags that work.

@@ -24,9 +24,10 @@ func FromOneFile(f readers.Format, file File, options JointOptions) (*Draft, err
 }
 
 // suggestIdentity sets the owner column and the key if the caller named them, and otherwise
-// suggests them.
+// suggests them. An unconfirmed key would be unsafe: if the ids restart in each export, later
+// imports would overwrite unrelated rows.
 func (c *collection) suggestIdentity(all *drafter, out *Draft) error {
-	if c.owner != "" || c.noOwner {
+	if c.choices.Owner != "" {
 		owner, err := c.chooseOwner(all, out)
 		if err != nil {
 			return err
@@ -36,15 +37,12 @@ func (c *collection) suggestIdentity(all *drafter, out *Draft) error {
 			c.setOwner(out, owner)
 		}
 	}
+	c.skipOtherOwners(out)
 	if c.choices.Key != nil {
 		return c.setKey(all, out)
 	}
-	if out.Schema.Gathers() {
-		return nil
-	}
 	for _, key := range c.keys(all, out.Schema) {
 		if s, _ := c.keyed(out, key); s.Validate() == nil && c.identifies(key) {
-			out.Key = nil
 			for _, column := range key {
 				out.Key = append(out.Key, column.name)
 			}

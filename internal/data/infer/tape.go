@@ -78,7 +78,7 @@ func (d *drafter) cells(p *profile) []string {
 		}
 	}
 	for i, text := range cells {
-		if schemas.IsMissingWord(text) {
+		if schemas.IsBlank(text) {
 			cells[i] = ""
 		}
 	}

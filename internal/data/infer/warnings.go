@@ -2,7 +2,6 @@ package infer
 
 import (
 	"cmp"
-	"slices"
 
 	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
@@ -17,7 +16,6 @@ func (d *drafter) validateFile(out *Draft) error {
 	for _, p := range d.columns {
 		found := validate.AppendDistinct(p.warnings, r.CheckColumn(p.name, &p.checks, d.how.AsIs))
 		k := schemas.ColumnIndex(out.Schema, p.name)
-		suggested := p.name == out.Owner || slices.Contains(out.Key, p.name)
 		for _, one := range found {
 			one.Column = p.name
 			// The user allows invalid rows to be skipped. An import would skip the rows that have
@@ -29,7 +27,7 @@ func (d *drafter) validateFile(out *Draft) error {
 			case k >= 0 && (one.Kind == validate.Formulas ||
 				one.Kind == validate.Rounded && validate.Identifies(&out.Schema.Columns[k]) ||
 				one.Kind != validate.Rounded && out.Schema.Columns[k].Kind == schemas.Numeric):
-			case one.Kind == validate.Rounded && (suggested || k < 0 && !p.fits(schemas.Time)),
+			case one.Kind == validate.Rounded && (p.name == out.Owner || k < 0 && !p.fits(schemas.Time)),
 				one.Kind == validate.Formulas:
 				one.Level = validate.Possible
 			default:

@@ -79,6 +79,7 @@ func TestInherit(t *testing.T) {
 			want: "[10 1 1][20 3 0][10 2 1]"},
 		{name: "only the first line counts", lines: "A,,1,,a\nA,11,2,,a\nA,,3,,a",
 			want: "[NaN 1 0][11 2 0][NaN 3 0]"},
+		{name: "zero on a later line", lines: "A,10,1,,a\nA,,2,0.00,a", want: "[10 1 0][10 2 0]"},
 		{name: "no group", lines: ",10,1,today,a\n,,2,,a", want: "[10 1 1][NaN 2 0]"},
 		{name: "filtered first line", lines: "A,10,1,today,a\nA,,2,,b", want: "[10 2 1]",
 			how: readers.CSV{Filter: vendorB}},
@@ -162,6 +163,38 @@ func TestInheritedColumnSelectsRows(t *testing.T) {
 			readers.CSV{Filter: &parse.Filter{Column: "total", Values: []string{"10"}}})
 		if column != "10 10 20 " || got != "[10 1 0][10 2 0]" || err != nil {
 			t.Errorf("got the column %q, the rows %s, %v", column, got, err)
+		}
+	}
+}
+
+func TestInheritedCategoriesAndOwners(t *testing.T) {
+	s := datatest.SchemaOf(t, `{"name":"lines","unit":"line","label":"y","columns":[
+		{"name":"order","kind":"key","group":true},
+		{"name":"who","kind":"id","min":1,"max":9,"owner":true},
+		{"name":"region","kind":"category","categories":["EU","NA"],"inherit":true},
+		{"name":"y","kind":"boolean"}]}`)
+	for _, c := range []struct {
+		name, lines, want string
+		bad               int
+	}{
+		{"a marker inherits", "A,7,EU,1\nA,7,NULL,0", "[7 0][7 0]", 0},
+		{"a marker is passed on", "A,7,NA,1\nA,7,,0", "[7 1][7 1]", 0},
+		{"the owner inherits", "A,7,EU,1\nA,,,0", "[7 0][7 0]", 0},
+		{"another owner", "A,7,EU,1\nA,8,,0\nA,7.0,,0", "[7 0][7 0]", 1},
+		{"no owner on the first line", "A,,EU,1\nA,8,,0\nA,,,0", "[NaN 0][NaN 0]", 1},
+		{"damaged first line", "B,6,EU,0\nA,7,EU,1,x\nA,7,,0", "[6 0]", 2},
+	} {
+		csv := "order,who,region,y\n" + c.lines
+		for _, text := range []string{csv, asJSONLines(csv)} {
+			got := ""
+			skipped, err := readers.Format("").Read(strings.NewReader(text), "f", s,
+				readers.CSV{SkipBad: c.bad}, func(_ int, row schemas.Row) error {
+					got += fmt.Sprint(row[2:4])
+					return nil
+				})
+			if got != c.want || skipped.Rows != c.bad || err != nil {
+				t.Errorf("%s: got %s, %d bad, %v; want %s", c.name, got, skipped.Rows, err, c.want)
+			}
 		}
 	}
 }

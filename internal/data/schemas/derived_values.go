@@ -39,10 +39,16 @@ func IsEmptyCell(c *Column, text string) bool {
 		// "None" is an answer, such as the reason for a return that did not happen.
 		return IsMissingWord(text) && !strings.EqualFold(text, "none") && !IsOneOf(c, text)
 	case IsDerived(c):
-		// pandas writes a missing date as NaT, and MySQL as zeros.
-		return IsMissingWord(text) || text == "NaT" || strings.HasPrefix(text, "0000-00-00")
+		return IsBlank(text)
 	}
 	return c.Kind != Text && c.Kind != Category && !c.named() && IsMissingWord(text)
+}
+
+// IsBlank reports whether a trimmed cell is empty or has a marker such as NULL, whatever its column.
+// Such a cell inherits the value of its group's first line.
+func IsBlank(text string) bool {
+	// pandas writes a missing date as NaT, and MySQL as zeros.
+	return text == "" || IsMissingWord(text) || text == "NaT" || strings.HasPrefix(text, "0000-00-00")
 }
 
 // IsOneOf reports whether c.OneOf lists a value, regardless of case, spacing and letter width.

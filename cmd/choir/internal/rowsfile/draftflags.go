@@ -1,14 +1,9 @@
 package rowsfile
 
 import (
-	"fmt"
 	"reflect"
-	"slices"
-	"strings"
 
-	"choir.example/internal/config/setting"
 	"choir.example/internal/data/infer"
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 )
 
@@ -36,85 +31,18 @@ func (from SchemaSource) inferOptions() infer.JointOptions {
 		AnyTime: from.Dated}
 }
 
-// checkFlags returns an error if a flag contradicts the user's schema.
-func (from SchemaSource) checkFlags(s *schemas.Schema) error {
-	label := s.Columns[schemas.LabelIndex(s)]
-	delay, _ := setting.ParseDuration(from.LabelDelay)
-	switch {
-	case from.Filled && !label.Filled:
-		return contradiction("--filled", "its label does not set filled: true")
-	case from.LabelDelay != "" && (delay <= 0 || delay != schemas.LabelDelay(s)):
-		return contradiction("--label-delay", "it does not set labelDelay: "+from.LabelDelay)
+// refuseDraftFlags returns an error if a flag would change a draft, although the user has supplied
+// a schema. --owner may repeat what the schema says, and a replay orders its rows by --time.
+func (from SchemaSource) refuseDraftFlags() error {
+	flags := from.DraftFlags
+	flags.Owner = ""
+	if from.Dated {
+		flags.Time = ""
 	}
-	time := from.Time
-	if from.Dated { // a replay may order its rows by any column
-		time = ""
-	}
-	input := func(c schemas.Column) bool { return c.Feature() && c.Name != s.Label }
-	for _, rule := range []columnRule{
-		{"--since", []string{from.Since}, "the start of the label's duration", true,
-			func(c schemas.Column) bool { return c.Name == label.Since }},
-		{"--time", []string{time}, "the time column", true,
-			func(c schemas.Column) bool { return c.Kind == schemas.Time }},
-		{"--group", []string{from.Group}, "the group column", true,
-			func(c schemas.Column) bool { return c.Group }},
-		{"--key", from.Key, "part of the key", true, func(c schemas.Column) bool { return c.Key }},
-		{"--inherit", from.Inherit, "inherited", true,
-			func(c schemas.Column) bool { return c.Inherit }},
-		{"--keep", from.Keep, "an input", false, input},
-		{"--ignore", from.Ignore, "ignored", false,
-			func(c schemas.Column) bool { return c.Kind == "" || c.Kind == schemas.Key || c.Owner }},
-	} {
-		if err := rule.check(s); err != nil {
-			return err
-		}
-	}
-	return from.checkOwner(s)
-}
-
-// columnRule says what a schema must declare about the columns that a flag names.
-type columnRule struct {
-	flag  string
-	names []string
-	role  string // completes "the column is"
-	all   bool   // whether the flag must name every column with this role
-	has   func(schemas.Column) bool
-}
-
-func (r columnRule) check(s *schemas.Schema) error {
-	if len(r.names) == 0 || r.names[0] == "" {
+	if !flags.Given() {
 		return nil
 	}
-	columns := slices.Clone(s.Columns)
-	for _, name := range s.Ignore {
-		columns = append(columns, schemas.Column{Name: name})
-	}
-	var known []string
-	for _, c := range columns {
-		known = append(known, c.Name)
-	}
-	named := map[int]bool{}
-	for _, name := range r.names {
-		at := slices.IndexFunc(known,
-			func(own string) bool { return strings.EqualFold(own, schemas.Composed(name)) })
-		if at < 0 && !(r.all && name == infer.None) {
-			return usererr.Usage(fmt.Sprintf("%s: the schema has no column %q", r.flag, name),
-				usererr.Suggest(name, known))
-		}
-		named[at] = true
-	}
-	for i, c := range columns {
-		switch has := r.has(c); {
-		case named[i] && !has:
-			return contradiction(r.flag, fmt.Sprintf("column %s is not %s", c.Name, r.role))
-		case !named[i] && has && r.all:
-			return contradiction(r.flag, fmt.Sprintf("column %s is %s", c.Name, r.role))
-		}
-	}
-	return nil
-}
-
-func contradiction(flag, fact string) error {
-	return usererr.Usage(flag+" contradicts the schema: "+fact,
-		"edit the schema, or omit "+flag+" or --schema")
+	return usererr.Usage("--filled, --since, --time, --label-delay, --ignore, --keep, --key, --group "+
+		"and --inherit change a drafted schema, but not one that you supply",
+		"make the change in the schema file, or omit --schema")
 }

@@ -1,6 +1,7 @@
 package rowsfile
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -253,7 +254,7 @@ func TestDraftDerivesLabels(t *testing.T) {
 		"since": {files: append(olist, olist...), label: "delivered_at",
 			flags: DraftFlags{Since: "booked"},
 			want: all("delivered_at, kind: numeric, max: 20, required: true, duration: days, since: booked",
-				"booked, kind: time", "the duration is negative in [12] row")},
+				"booked, kind: time", "the duration is negative in 1 row")},
 		"since a later date": {files: olist, label: "booked", flags: DraftFlags{Since: "promised"},
 			refusal: "--label promised --since booked"},
 		"since a number": {files: olist, label: "delivered_at", flags: DraftFlags{Since: "price"},
@@ -379,14 +380,51 @@ func TestDraftFlagsMustFit(t *testing.T) {
 			refusal: "--ignore and --keep both name column Total"},
 		"two labels": {files: web, label: "Paid at", flags: DraftFlags{Filled: true, Since: "Created at"},
 			refusal: "each define the label"},
-		"the schema agrees": with(DraftFlags{Group: "Name", Time: "Created at", Ignore: all("Id"),
-			Keep: all("Total"), Key: all("Name", "Lineitem sku")}, ""),
-		"an input": with(DraftFlags{Ignore: all("Total")}, "column Total is not ignored"),
+		"the same owner": with(DraftFlags{Owner: "Email"}, ""),
+		"another owner":  with(DraftFlags{Owner: "none"}, "owner column is Email"),
 		"another positive": {files: web, label: own.label, positive: "paid", schema: own.schema,
 			refusal: "omit --positive"},
-		"a group":       with(DraftFlags{Group: "none"}, "column Name is the group column"),
-		"half of a key": with(DraftFlags{Key: all("Name")}, "Lineitem sku is part of the key"),
-		"a delay":       with(DraftFlags{LabelDelay: "3d"}, "does not set labelDelay: 3d"),
-		"no column":     with(DraftFlags{Time: "Created"}, `did you mean "Created at"`),
+		"a group": with(DraftFlags{Group: "Name"}, "(?s)change a drafted schema.*omit --schema"),
+		"a time":  with(DraftFlags{Time: "Created at"}, "change a drafted schema"),
+	})
+}
+
+func TestDraftsAgreeWithImports(t *testing.T) {
+	// lines returns orders of two lines. `later` gives the customer of an order's second line.
+	lines := func(later func(order int) string) []string {
+		return all(orderLines("order_id,customer_id,total", func(i int) string {
+			if i%2 == 1 {
+				return fmt.Sprintf("A%d,%s,", 7000+i/2, later(i/2))
+			}
+			return fmt.Sprintf("A%d,C%d,%d", 7000+i/2, i/2%40, 20+i%70)
+		}))
+	}
+	mixed := lines(func(order int) string { return fmt.Sprint("C", order%40, onlyIf(order == 50, 9)) })
+	due := func(bad string) []string {
+		return all(orderLines("ordered_at,due_at", func(i int) string {
+			return placedAt(i, 0) + "," + cmp.Or(onlyIf(i == 7, bad), placedAt(i, 48+i%90))
+		}))
+	}
+	negative := func(n int) draftCase {
+		return draftCase{label: "took", want: all("negative in 1 row;"), not: all("min: -"),
+			files: all(rows("x,took", n, func(i int) string {
+				return fmt.Sprintf("%d,%s", i*37%50,
+					cmp.Or(onlyIf(i == 5, "-01:00:00"), fmt.Sprint(25+i%60, ":10:00")))
+			}))}
+	}
+	const otherOwner = `a.csv:103: the customer differs .*\(1 row in total`
+	checkDrafts(t, map[string]draftCase{
+		"two customers": {files: mixed, label: "back",
+			wantJoint: all(otherOwner, "--skip-bad 1", "\n  - {name: customer_id,.*owner: true")},
+		"two customers in a given owner column": {files: mixed, label: "back",
+			flags: DraftFlags{Owner: "customer_id"}, want: all(otherOwner, "--skip-bad 1")},
+		"an owner that is not listed": {files: lines(func(int) string { return "" }), label: "back",
+			flags: DraftFlags{Inherit: all("total")}, not: all("is empty in", "--skip-bad")},
+		"a word in a later date": {files: due("tbd"), label: "back",
+			want: all("since: ordered_at", "--missing tbd")},
+		"a typo in a later date": {files: due("2026-13-45 00:00:00"), label: "back",
+			want: all("since: ordered_at", "skipped if the column becomes an input")},
+		"a negative duration":             negative(300),
+		"a negative duration in few rows": negative(30),
 	})
 }

@@ -86,7 +86,7 @@ type SchemaSource struct {
 	Flags        *Flags
 	Schema       string // path of the user's schema; if empty, a schema is inferred
 	Draft        infer.DraftOptions
-	DraftFlags   // A schema that the user supplies must agree with these flags.
+	DraftFlags
 
 	Encoder string // optional encoder for all text columns: a hub model or a directory
 	Out     string // directory that the schema will be written to
@@ -160,7 +160,7 @@ func (from SchemaSource) readUserSchema() (*schemas.Schema, []byte, error) {
 		return nil, nil, usererr.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", label,
 			s.Label), "omit --label or --schema")
 	}
-	if err := from.checkFlags(s); err != nil {
+	if err := cmp.Or(from.refuseDraftFlags(), from.checkOwner(s)); err != nil {
 		return nil, nil, err
 	}
 	text, err := os.ReadFile(from.Schema)

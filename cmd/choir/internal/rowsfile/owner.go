@@ -11,9 +11,6 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// NoOwner is the value of --owner that asks for a schema without an owner column.
-const NoOwner = infer.None
-
 // ownerNames returns the names of a schema's owner columns.
 func ownerNames(s *schemas.Schema) (names []string) {
 	for _, c := range s.Columns {
@@ -27,7 +24,7 @@ func ownerNames(s *schemas.Schema) (names []string) {
 // checkOwner returns an error if --owner contradicts the user's schema.
 func (from SchemaSource) checkOwner(s *schemas.Schema) error {
 	owners := ownerNames(s)
-	agrees := from.Owner == NoOwner && owners == nil || slices.Contains(owners, from.Owner)
+	agrees := from.Owner == infer.None && owners == nil || slices.Contains(owners, from.Owner)
 	if from.Owner == "" || agrees {
 		return nil
 	}
@@ -44,7 +41,7 @@ func (from SchemaSource) checkOwner(s *schemas.Schema) error {
 func explainOwner(t *cli.Terminal, d *infer.Draft, flag string) {
 	owners := ownerNames(d.Schema)
 	if owners == nil {
-		if flag != NoOwner {
+		if flag != infer.None {
 			fmt.Fprintln(t.Err, "note: the schema has no owner column, so a customer's rows cannot be "+
 				"erased; if a column identifies customers, select it with --owner COLUMN")
 		}

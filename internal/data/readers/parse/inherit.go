@@ -16,11 +16,14 @@ import (
 // inheritance fills the empty cells of columns with Inherit from the first line of their group. It
 // works on raw cells, before rows are filtered or parsed. A first line therefore passes on its
 // cells even if it is skipped itself.
+//
+// The owner columns always inherit with the others, and must not change within a group. A
+// customer's values are then stored only in rows that the customer's erasure finds.
 type inheritance struct {
 	schema  *schemas.Schema
 	missing []string // the file's markers for a missing value
 	group   int      // index of the group column
-	columns []int    // indexes of the columns that inherit
+	columns []int    // indexes of the columns with Inherit, and of the owner columns
 	firsts  firstLines
 	// damaged is true after a line that could not be split into cells. Its group is unknown, so a
 	// later line without any of the inherited cells may belong to that group.
@@ -32,17 +35,27 @@ type inheritance struct {
 
 // newInheritance returns nil if none of the columns that are read inherits.
 func newInheritance(s *schemas.Schema, f *fieldParser) *inheritance {
-	var columns []int
+	h := &inheritance{schema: s, missing: f.missing, group: schemas.GroupIndex(s)}
 	for k := range s.Columns {
-		if s.Columns[k].Inherit && !f.config.scoring.skips(k) {
-			columns = append(columns, k)
+		if c := &s.Columns[k]; (c.Inherit || c.Owner && !c.Group) && !f.config.scoring.skips(k) {
+			h.columns = append(h.columns, k)
 		}
 	}
-	if columns == nil {
+	if h.declared() == 0 {
 		return nil
 	}
-	return &inheritance{schema: s, missing: f.missing, group: schemas.GroupIndex(s), columns: columns,
-		sparse: len(columns) == 1}
+	h.sparse = h.declared() == 1
+	return h
+}
+
+// declared counts those of h.columns that set Inherit.
+func (h *inheritance) declared() (n int) {
+	for _, k := range h.columns {
+		if h.schema.Columns[k].Inherit {
+			n++
+		}
+	}
+	return n
 }
 
 // absentCell stands for a column that a line lacks. Other cells are strings or JSON values.
@@ -54,22 +67,27 @@ var (
 		"could not be read; correct that line")
 	errFirstTooFar = errors.New("the first line of this row's group is too far above to inherit " +
 		"from; sort the file so that the lines of a group are adjacent")
+	errOtherOwner = errors.New("the customer differs from that on the first line of this row's " +
+		"group; correct the row, or choose a group column that identifies one order")
 )
 
 // fill replaces the empty cells of one line. cells[i] belongs to h.columns[i].
 func (h *inheritance) fill(group any, cells []any) error {
 	damaged := h.damaged
 	h.damaged = damaged && !h.sparse
-	if h.isEmpty(h.group, group) {
+	if h.isEmpty(group) {
 		return nil
 	}
-	name := schemas.WithoutPoint(fieldText(cellText(group)))
+	name := idText(group)
 	first, known := h.firsts.find(name)
 	if !known {
 		return h.startGroup(name, cells, damaged)
 	}
+	if first.err == nil && h.changesOwner(first.cells, cells) {
+		return errOtherOwner
+	}
 	for i, k := range h.columns {
-		empty, c := h.isEmpty(k, cells[i]), &h.schema.Columns[k]
+		empty, c := h.isEmpty(cells[i]), &h.schema.Columns[k]
 		switch {
 		case first.err != nil && empty:
 			return first.err
@@ -77,7 +95,7 @@ func (h *inheritance) fill(group any, cells []any) error {
 		case empty:
 			cells[i] = first.cells[i]
 		// The group's earlier lines have already been delivered as negative examples.
-		case c.Filled && c.Name == h.schema.Label && h.isEmpty(k, first.cells[i]):
+		case c.Filled && c.Name == h.schema.Label && h.isEmpty(first.cells[i]) && isTrue(c, cells[i]):
 			return fmt.Errorf("label %s is filled here, but empty on the first line of the group; put "+
 				"the line with the group's values first, or remove inherit from the column", c.Name)
 		}
@@ -85,34 +103,56 @@ func (h *inheritance) fill(group any, cells []any) error {
 	return nil
 }
 
+// changesOwner reports whether a later line names an owner that its first line does not.
+func (h *inheritance) changesOwner(first, later []any) bool {
+	for i, k := range h.columns {
+		if h.schema.Columns[k].Owner && !h.isEmpty(later[i]) && idText(later[i]) != idText(first[i]) {
+			return true
+		}
+	}
+	return false
+}
+
 // startGroup records a line whose group is not among the recent ones.
 func (h *inheritance) startGroup(name string, cells []any, afterDamage bool) error {
-	first, empty := firstCells{cells: slices.Clone(cells)}, 0
+	first, anyEmpty, allEmpty := firstCells{cells: slices.Clone(cells)}, false, true
 	for i, k := range h.columns {
-		if h.isEmpty(k, cells[i]) {
-			empty++
+		if h.isEmpty(cells[i]) {
+			anyEmpty = true
+		} else if h.schema.Columns[k].Inherit { // an export may repeat the owner on every line
+			allEmpty = false
 		}
 	}
 	switch {
 	case h.firsts.wasForgotten(name):
 		first.err = errFirstTooFar
-	case empty == len(cells) && afterDamage:
+	case allEmpty && afterDamage:
 		first.err = errFirstDamaged
-	case empty == len(cells):
+	case allEmpty:
 		h.sparse = true
 	}
-	if err := h.firsts.add(name, first); err != nil || empty == 0 {
+	if err := h.firsts.add(name, first); err != nil || !anyEmpty {
 		return err
 	}
 	return first.err
 }
 
-func (h *inheritance) isEmpty(k int, cell any) bool {
-	text := strings.TrimSpace(cellText(cell))
-	return schemas.IsEmptyCell(&h.schema.Columns[k], text) || slices.Contains(h.missing, text)
+func (h *inheritance) isEmpty(cell any) bool {
+	text := strings.TrimSpace(CellText(cell))
+	return schemas.IsBlank(text) || slices.Contains(h.missing, text)
 }
 
-func cellText(cell any) string {
+// isTrue reports whether a column with Filled reads the cell as true.
+func isTrue(c *schemas.Column, cell any) bool {
+	var x [1]float64
+	return schemas.FromText(c, fieldText(CellText(cell)), x[:]) == nil && x[0] == 1
+}
+
+// idText returns the form in which the ids of groups and owners are compared.
+func idText(cell any) string { return schemas.WithoutPoint(fieldText(CellText(cell))) }
+
+// CellText returns a field or a JSON value as text. It returns "" for null.
+func CellText(cell any) string {
 	switch cell := cell.(type) {
 	case nil, absentCell:
 		return ""
@@ -126,7 +166,8 @@ func cellText(cell any) string {
 
 // inheritError adds the position to an error from inheritance.fill.
 func (f *rowReader) inheritError(line int, err error) error {
-	if err == nil || errors.Is(err, errFirstDamaged) || errors.Is(err, errFirstTooFar) {
+	if err == nil || errors.Is(err, errFirstDamaged) || errors.Is(err, errFirstTooFar) ||
+		errors.Is(err, errOtherOwner) {
 		return f.badRow(line, err)
 	}
 	name, line := f.locator.Place(f.name, line)
@@ -147,7 +188,7 @@ func (f *tableReader) findInherited() error {
 		f.inheritedFields = append(f.inheritedFields, slices.Index(f.columns, k))
 	}
 	switch {
-	case len(h.columns) == 0:
+	case h.declared() == 0:
 		f.inherits = nil
 	case f.groupField >= 0:
 	case f.fields.config.scoring == nil:
@@ -179,7 +220,7 @@ func (f *tableReader) nextLine() (line int, texts []string, err error) {
 	}
 	err = h.fill(texts[f.groupField], cells)
 	for i, field := range f.inheritedFields {
-		texts[field] = cellText(cells[i])
+		texts[field] = CellText(cells[i])
 	}
 	return line, texts, f.inheritError(line, err)
 }

@@ -66,7 +66,7 @@ func (m *firstLines) add(group string, first firstCells) error {
 		if text, ok := cell.(string); ok {
 			first.cells[i] = strings.Clone(text) // a field shares the memory of its whole line
 		}
-		m.bytes += cellOverhead + len(cellText(cell))
+		m.bytes += cellOverhead + len(CellText(cell))
 	}
 	m.newer[strings.Clone(group)] = first
 	return nil

@@ -1,20 +1,16 @@
 package ingest
 
 import (
-	"errors"
 	"fmt"
 
-	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
-	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/table"
 )
 
-// checkGroupOwners adds a warning if a group of the source has rows of several owners. If rows
-// inherit values, it returns an error instead, because one customer's values would be stored in
-// another customer's row. Neither an erasure nor a private job could account for them.
+// checkGroupOwners adds a warning if a group of the source has rows of several owners. If columns
+// inherit, the reader has already treated such rows as bad.
 func checkGroupOwners(
 	owners *table.GroupOwners, schema *schemas.Schema, src *Source, read *validate.Skipped,
 ) error {
@@ -26,9 +22,6 @@ func checkGroupOwners(
 		"these rows, or choose a group column that identifies one order", src.Name,
 		twoLines(src.CSV.Place, lines), schema.Columns[schemas.GroupIndex(schema)].Name,
 		format.Count(mixed, "such group"))
-	if schemas.Inherits(schema) {
-		return usererr.WithKind(errors.New(text), importlog.BadRows)
-	}
 	read.Warnings = append(read.Warnings, text)
 	return nil
 }
