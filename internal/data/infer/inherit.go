@@ -181,7 +181,8 @@ func (c *collection) skipOtherOwners(out *Draft) {
 		if rows == nil {
 			continue
 		}
-		e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+e.outlierRows+len(rows)+c.undated(out.Schema, i))
+		bad := e.skipped.Rows + e.outlierRows + c.undated(out.Schema, i) + len(rows)
+		e.how.SkipBad = max(e.how.SkipBad, bad)
 		if len(c.files) == 1 {
 			out.How.SkipBad = e.how.SkipBad
 		}

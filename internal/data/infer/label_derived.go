@@ -165,7 +165,7 @@ func (d *drafter) asElapsedLabel(p *profile) error {
 }
 
 // limitNegatives sets the range of a label that has the given number of durations. A few negative
-// ones are mistakes, and stay outside the range. A job limits each value to the range of its schema.
+// ones are mistakes, and stay outside the range. A job limits each value to that range.
 func (d *drafter) limitNegatives(p *profile, r durationRange, values int) {
 	if r.negative > 0 && r.negative <= max(1, values/valuesPerNegative) {
 		r.low = 0

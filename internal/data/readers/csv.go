@@ -40,6 +40,9 @@ func NewParser(how CSV) parse.Parser {
 	return parse.Parser{Config: parse.Config(how), Decoder: decoder{}}
 }
 
+// KeepWaiting returns options that deliver unlabelled rows; see [parse.KeepWaiting].
+func KeepWaiting(how CSV) CSV { return CSV(parse.KeepWaiting(parse.Config(how))) }
+
 // ReadCSV is like CSV.Read with default format options.
 func ReadCSV(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,

@@ -63,8 +63,7 @@ func (c Config) readRecords() (all []*record, err error) {
 // c.Skipped.
 func (c Config) readRows(file File, each func(line int, row schemas.Row) error) error {
 	return c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
-		how.KeepOpen = c.Schema.LabelDelay != ""
-		s, err := format.Read(f, file.Path, c.Schema, how, each)
+		s, err := format.Read(f, file.Path, c.Schema, readers.KeepWaiting(how), each)
 		if s.NoOutcome > 0 {
 			s.Notes = append(s.Notes, fmt.Sprintf("skipped rows with no value for the label %s: %d in %s",
 				c.Schema.Label, s.NoOutcome, file.Path))

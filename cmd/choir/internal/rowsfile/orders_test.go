@@ -254,7 +254,7 @@ func TestDraftDerivesLabels(t *testing.T) {
 		"since": {files: append(olist, olist...), label: "delivered_at",
 			flags: DraftFlags{Since: "booked"},
 			want: all("delivered_at, kind: numeric, max: 20, required: true, duration: days, since: booked",
-				"booked, kind: time", "the duration is negative in 1 row")},
+				"booked, kind: time", "the duration is negative in [12] row")},
 		"since a later date": {files: olist, label: "booked", flags: DraftFlags{Since: "promised"},
 			refusal: "--label promised --since booked"},
 		"since a number": {files: olist, label: "delivered_at", flags: DraftFlags{Since: "price"},

@@ -65,9 +65,8 @@ type Config struct {
 	// Unlabelled allows rows without a label, and files without the label column. A missing label
 	// is NaN.
 	Unlabelled bool `json:"-"`
-	// KeepOpen delivers the rows that Skipped.NoOutcome counts, with NaN as their label. Unlike
-	// Unlabelled, it still requires the label column.
-	KeepOpen bool `json:"-"`
+	// keepWaiting is set by KeepWaiting.
+	keepWaiting bool
 	// Batch means that the input is a small batch of JSON events rather than a full export. In such
 	// a batch, the column that identifies a row's owner may be absent from every event.
 	Batch bool `json:"-"`
@@ -132,3 +131,11 @@ var separators = []rune{',', ';', '\t', '|'}
 
 // SetImageDir allows rows to refer to image files by their paths in dir.
 func (c *Config) SetImageDir(dir fs.FS) { c.images = dir }
+
+// KeepWaiting returns options that deliver the rows without a label, if the schema has a label
+// delay. Skipped.NoOutcome counts them, and their label is NaN. Unlike Config.Unlabelled, the
+// options still require the label column.
+func KeepWaiting(c Config) Config {
+	c.keepWaiting = true
+	return c
+}

@@ -127,7 +127,7 @@ func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 	if counts && f.allowsOpenRows() && !f.fields.config.Unlabelled &&
 		math.IsNaN(row[f.places[f.label]]) {
 		f.skipped.NoOutcome++
-		counts = f.fields.config.KeepOpen
+		counts = f.fields.config.keepWaiting && f.schema.LabelDelay != ""
 	}
 	if counts && f.lacksOwner {
 		f.skipped.NoOwner++
@@ -241,8 +241,7 @@ func (f *rowReader) finishRow(row schemas.Row) error {
 
 // skipsOpenRows reports whether rows without a label are left out.
 func (f *rowReader) skipsOpenRows() bool {
-	return f.schema.Grow && f.schema.LabelDelay == "" && !f.fields.config.Unlabelled &&
-		!f.fields.config.KeepOpen
+	return f.schema.Grow && f.schema.LabelDelay == "" && !f.fields.config.Unlabelled
 }
 
 // columnError prefixes an error with the column's name. If Config.Bad is set, it records the error

@@ -131,7 +131,7 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 	if err != nil {
 		return validate.Skipped{}, err
 	}
-	how.Growth, how.KeepOpen = g, schema.LabelDelay != ""
+	how.Growth = g
 	if how.Room == nil {
 		how.Room = &readers.Room{Dir: filepath.Dir(im.table.Path()), Reserve: im.table.CheckSpace}
 	}
@@ -143,8 +143,8 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 		}
 		return add(line, row)
 	}
-	read, err := in.src.Format.Read(in, in.src.Name, schema, how, each)
-	if how.KeepOpen {
+	read, err := in.src.Format.Read(in, in.src.Name, schema, readers.KeepWaiting(how), each)
+	if schema.LabelDelay != "" {
 		read.NoOutcome = 0 // these rows are stored, not skipped
 	}
 	switch zone := cmp.Or(read.Zone, schema.Zone()); {
