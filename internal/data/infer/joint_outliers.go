@@ -294,7 +294,7 @@ func (s *outliers) matters(schema *schemas.Schema) bool {
 // inSuggestedDate reports whether the cells are in an ignored date that may become an input.
 func (s *outliers) inSuggestedDate(d *Draft) bool {
 	return slices.ContainsFunc(d.Ignored, func(c Ignored) bool {
-		return c.As != nil && c.As.Since != "" && sameName(c.Name, s.column)
+		return c.As != nil && c.As.Since != "" && SameName(c.Name, s.column)
 	})
 }
 
