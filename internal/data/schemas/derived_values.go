@@ -180,8 +180,8 @@ func (c *Column) unixSeconds(x float64) float64 {
 }
 
 // elapsedValues applies Elapsed to one input of a prediction request. The rows must already have
-// their times.
-func (s *Schema) elapsedValues(c *Column, v *Values, rows []Row) (*Values, error) {
+// their times. A date in a row without a time is reported to `unseen`, unless that is nil.
+func (s *Schema) elapsedValues(c *Column, v *Values, rows []Row, unseen Unseen) (*Values, error) {
 	at, _ := s.Place(c.Since)
 	out := &Values{Mixed: make([]any, min(len(rows), v.Len()))}
 	for k := range out.Mixed {
@@ -192,6 +192,10 @@ func (s *Schema) elapsedValues(c *Column, v *Values, rows []Row) (*Values, error
 		var err error
 		if out.Mixed[k], err = Elapsed(s, c, rows[k][at], cell); err != nil {
 			return nil, inputError(k, c.Name, err)
+		}
+		if out.Mixed[k] == nil && unseen != nil && !IsEmptyCell(c, strings.TrimSpace(v.text(k))) {
+			unseen(c.Name, k, "a date needs the input "+c.Since+" to be measured from",
+				"treated as missing")
 		}
 	}
 	return out, nil

@@ -160,7 +160,7 @@ func (s *Schema) ReadInputs(
 	}
 	for _, end := range ends {
 		c := &s.Columns[end.column]
-		values, err := s.elapsedValues(c, &end.values, rows)
+		values, err := s.elapsedValues(c, &end.values, rows, unseen)
 		if err == nil {
 			err = c.readValues(values, rows, places[end.column], unseen)
 		}

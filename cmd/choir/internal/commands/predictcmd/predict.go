@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -181,8 +182,13 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	return c.ChooseNodeBy(t, c.Values)
 }
 
-// isModelFile reports whether c.Name is a file path rather than a model name.
+// isModelFile reports whether c.Name is a file path rather than a model name. An existing file
+// counts only if it has an extension, so that a file that is named after a model does not hide it.
 func (c *Command) isModelFile() bool {
+	if info, err := os.Stat(c.Name); err == nil && info.Mode().IsRegular() &&
+		filepath.Ext(c.Name) != "" && c.URL == "" {
+		return true
+	}
 	return strings.HasSuffix(c.Name, modelfile.Suffix) ||
 		strings.ContainsRune(c.Name, filepath.Separator)
 }
