@@ -28,3 +28,12 @@ func TestPrivateJobsOnInheritedAndDelayedRows(t *testing.T) {
 		}
 	}
 }
+
+// A drafted owner column is optional. The error names the one setting that it lacks.
+func TestAnOptionalUserColumnIsRefused(t *testing.T) {
+	s := &schemas.Schema{Columns: []schemas.Column{{Name: "who", Owner: true}}}
+	err := CheckSchema(fedavg.Privacy{Protect: fedavg.ProtectExample, User: "who"}, s)
+	if !strings.Contains(fmt.Sprint(err), "add required: true to the column") {
+		t.Error(err)
+	}
+}

@@ -114,7 +114,11 @@ func withinBudget(p fedavg.Privacy, rounds int) bool {
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	known := p.User == ""
 	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {
-		known = known || c.Name == p.User && c.Owner && c.Required
+		if c.Name == p.User && c.Owner && !c.Required {
+			return setting.Errorf("privacy.user", " is %.60q, but that column may be empty; add "+
+				"required: true to the column in the schema", p.User)
+		}
+		known = known || c.Name == p.User && c.Owner
 		if c.By != "" && c.By != p.User {
 			return setting.Errorf("privacy", ": column %s holds a history built from a user's earlier "+
 				"rows, so all of a user's rows must be protected together; set user: %s",
