@@ -49,12 +49,14 @@ type measurement struct {
 	minEffect eval.MinEffect
 }
 
-// measure evaluates a model on the reader's validation rows.
-func measure(m *model.Model, loss *review.Loss, from *examples.Reader) (r measurement, _ error) {
+// measure evaluates a model on the reader's validation rows, without the hidden inputs.
+func measure(
+	m *model.Model, loss *review.Loss, from *examples.Reader, hidden hiddenInputs,
+) (r measurement, _ error) {
 	var sum model.Evaluation
 	groups := schemas.NewGroupCounter(m.Schema)
 	err := from.Validation(func(rows []schemas.Row, has [][]int32) {
-		r.losses = loss.Evaluate(r.losses, rows, has, &sum)
+		r.losses = loss.Evaluate(r.losses, hidden.apply(rows), has, &sum)
 		r.losses = r.losses[:min(len(r.losses), maxRows)]
 		for _, row := range rows[:len(r.losses)-len(r.groups)] {
 			r.groups = append(r.groups, groups.Add(row))
@@ -88,6 +90,7 @@ func measureBoth(
 	}
 	rows.Limit(store.Validation, limit)
 	oldRows, terms, newLoss := rows, m, review.NewLossAs
+	var hidden hiddenInputs
 	// If the served model cannot read rows in the new schema, for example because a column was
 	// removed, read the rows a second time in the served model's own schema.
 	if !review.Comparable(m.Schema, old.Schema) {
@@ -96,17 +99,17 @@ func measureBoth(
 		}
 		oldRows.Limit(store.Validation, limit)
 		oldRows.Intersect(rows)
-		terms, newLoss = old, review.NewLoss
+		terms, newLoss, hidden = old, review.NewLoss, removedInputs(old.Schema, m.Schema)
 	}
 	loss, err := newLoss(old, p, m.Statistics)
 	if err == nil {
-		before, err = measure(terms, loss, oldRows)
+		before, err = measure(terms, loss, oldRows, hidden)
 	}
 	if err == nil {
 		loss, err = review.NewLoss(m, m.Predictor(), m.Statistics)
 	}
 	if err == nil {
-		now, err = measure(m, loss, rows)
+		now, err = measure(m, loss, rows, hiddenInputs{})
 	}
 	return before, now, err
 }

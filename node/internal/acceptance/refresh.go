@@ -175,7 +175,7 @@ func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows in
 	if err != nil {
 		return 0, 0, err
 	}
-	served, err := measure(m, loss, rows)
+	served, err := measure(m, loss, rows, hiddenInputs{})
 	if err != nil {
 		return 0, 0, err
 	}

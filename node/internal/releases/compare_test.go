@@ -150,24 +150,45 @@ func TestReleasesOfOtherSchemasAreServed(t *testing.T) {
 	})
 }
 
-// The new schema drops a column, and excludes rows that the old one includes.
+// without returns a model that lacks one column of the toy schema, and always predicts the same.
+func without(t *testing.T, column int, maxIncome float64) *model.Model {
+	t.Helper()
+	m := nodetest.Model(t, "toy", 1)
+	m.Schema = nodetest.Schema(t)
+	m.Schema.Columns[1].Max = maxIncome
+	m.Schema.Columns = slices.Delete(m.Schema.Columns, column, column+1)
+	m.Statistics = fedtest.Must(schemas.NewStatistics(m.Schema,
+		schemas.Collect(m.Schema, []schemas.Row{{20, 100, 0, 1}, {40, 50, 1, 0}})))
+	m.Network = fedtest.Must(model.MLP(m.Schema.Features(), 4).Compile())
+	m.Params = m.Network.Initial(1)
+	clear(m.Params)
+	m.Params[len(m.Params)-1] = -.7 // the log odds of a member
+	return m
+}
+
+// The new schema drops an unimportant column, and excludes rows that the old one includes.
 func TestReleasesAreComparedOnTheRowsThatBothTake(t *testing.T) {
 	t.Parallel()
 	good, _ := fedtest.GoodAndBadModel(t)
-	narrow := nodetest.Schema(t)
-	narrow.Columns[1].Max = 150
-	blind := nodetest.ModelOf(t, nodetest.Schema(t), "toy", 1)
-	narrow.Columns = slices.Delete(narrow.Columns, 3, 4)
-	blind.Schema = narrow
-	blind.Statistics = fedtest.Must(schemas.NewStatistics(narrow,
-		schemas.Collect(narrow, []schemas.Row{{20, 100, 0, 1}, {40, 50, 1, 0}})))
-	blind.Network = fedtest.Must(model.MLP(narrow.Features(), 4).Compile())
-	blind.Params = blind.Network.Initial(1)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 200, good)
 		n := s.start(false)
-		s.release(t, n, blind, 2)
+		s.release(t, n, without(t, 2, 150), 2)
 		keeps(t, n, 1)
+	})
+}
+
+// The column member reveals the label. It does not help the served model against a release that no
+// longer reads it.
+func TestAReleaseWithoutALeakIsServed(t *testing.T) {
+	t.Parallel()
+	leaky, _ := fedtest.GoodAndBadModel(t)
+	honest := without(t, 3, 1e6)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, leaky)
+		n := s.start(false)
+		s.release(t, n, honest, 2)
+		serves(t, n, honest, 2)
 	})
 }
 
