@@ -101,14 +101,14 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 			Cure: nodeStatusHint + "; if the data source (a calling application or an export) has " +
 				"changed, for example to another unit, correct the source and replace the affected imports; " +
 				"if the values are correct, " + retrainHint(a.State.Jobs[d.job])}
+		if len(d.models) == 1 {
+			c.Model, c.Job = d.models[0], d.job
+		}
 		// New rows that still resemble the training rows point to training-serving skew.
 		if !d.inRows {
 			c.Text = fmt.Sprintf("column %s of %s differs from the training rows on %s: %s", column,
 				overview.Names(d.models), overview.Nodes(d.nodes), how)
-			c.Cure = livequality.SkewHint + "; " + nodeStatusHint
-		}
-		if len(d.models) == 1 {
-			c.Model, c.Job = d.models[0], d.job
+			c.Cure = livequality.SkewHint(c.Job) + "; " + nodeStatusHint
 		}
 		a.add(c, d.nodes...)
 	}

@@ -56,6 +56,7 @@ func (a *assessor) checkNodes() {
 	found := nodeProblems{}
 	var silent []string
 	var longest time.Duration
+	notRejectedByAll := a.modelsNotRejectedByAll()
 	for _, n := range a.Nodes {
 		a.checkFiles(n, found)
 		// A node that has been offline for longer than a weekend gets an offline alert. Its last
@@ -65,7 +66,7 @@ func (a *assessor) checkNodes() {
 			continue
 		}
 		a.checkImports(n, found)
-		a.checkRollout(n, found)
+		a.checkRollout(n, notRejectedByAll, found)
 		if (n.Present || n.Resting) && n.CertificateExpiresMs > 0 &&
 			-a.since(n.CertificateExpiresMs) < certificateNotice {
 			found.add(n, nodeProblem{kind: overview.Certificate,
@@ -168,7 +169,22 @@ func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 	return t.StillRefused && !repeated && !old
 }
 
-func (a *assessor) checkRollout(n Node, found nodeProblems) {
+// modelsNotRejectedByAll returns the models for which some node has not rejected its release as
+// worse.
+func (a *assessor) modelsNotRejectedByAll() map[string]bool {
+	models := map[string]bool{}
+	for _, n := range a.Nodes {
+		for _, u := range n.Uptake {
+			rejects := u.State == rollout.Blocked && reasonpb.Of(u).Is(reasons.DoesWorse)
+			if !rejects && u.State != rollout.Unused {
+				models[u.Model] = true
+			}
+		}
+	}
+	return models
+}
+
+func (a *assessor) checkRollout(n Node, notRejectedByAll map[string]bool, found nodeProblems) {
 	why := reasonpb.Trouble(n.Report)
 	if why != nil && (why.Is(reasons.SawFork) || why.Sentence() == n.Report.Damage) {
 		// The node has seen a fork of the audit log, or has a damaged file. checkFiles has already
@@ -183,6 +199,12 @@ func (a *assessor) checkRollout(n Node, found nodeProblems) {
 		one := nodeProblem{kind: overview.Blocked, model: u.Model,
 			text: fmt.Sprintf("release %d of %s is not installed: %s", u.Due, u.Model, u.Reason),
 			fix:  "fix the cause; " + nodeStatusHint}
+		if !notRejectedByAll[u.Model] {
+			one.fix = "check recent changes to the job and to the nodes' rows; run choir node status " +
+				"on a node to see the comparison, and how to serve the release anyway"
+			found.add(n, one)
+			continue
+		}
 		missed := a.firstAfter(u.Model, u.Version, meant)
 		// A node may reject a release for performing worse on the node's rows. This can happen once
 		// by chance. Raise an alert only if the node has not installed the following release

@@ -1,6 +1,8 @@
 package livequality
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"strings"
 	"time"
@@ -18,9 +20,17 @@ const (
 )
 
 // SkewHint is the advice for a column in which prediction requests differ from the training rows.
-const SkewHint = "if the column is known only after the outcome, predictions are worse than the " +
-	"metrics show, so retrain without it (choir try --ignore COLUMN, or --open FILE); otherwise, " +
-	"check the application that sends the requests"
+// `job` is the name of the model's job, or "" if it is not known.
+func SkewHint(job string) string {
+	return "if the column is known only after the outcome, predictions are worse than the metrics " +
+		"show; " + RemoveInputHint(job) + ". Otherwise, check the application that sends the requests"
+}
+
+// RemoveInputHint says how to make a recurring job train without an input. `job` may be "".
+func RemoveInputHint(job string) string {
+	return fmt.Sprintf("to retrain without it, move it from columns to ignore in schema.yaml, then "+
+		"run choir job update %s job.yaml --narrow and choir job continue %[1]s", cmp.Or(job, "JOB"))
+}
 
 // DayOf returns the UTC day of t as the number of days since 1 January 1970.
 func DayOf(t time.Time) uint32 { return uint32(max(t.Unix(), 0) / (24 * 60 * 60)) }

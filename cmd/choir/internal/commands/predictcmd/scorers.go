@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/skew"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/predictor"
@@ -28,6 +29,7 @@ type scorer struct {
 	// unknownOwnerNote is the explanation that is printed if some rows were scored without their
 	// customer's history.
 	unknownOwnerNote string
+	removeInputHint  string // says how to retrain the model without an input
 	score            func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
 	checkSkew        func(ctx context.Context, sample skew.Sample) ([]skew.Finding, error)
 }
@@ -62,7 +64,8 @@ func (c *Command) fileScorer() (*scorer, error) {
 		return nil, err
 	}
 	s := &scorer{Model: scoring.Describe(m),
-		source: fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
+		source:          fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
+		removeInputHint: "move it from columns to ignore in the schema, and train again",
 		unknownOwnerNote: "a model file contains no customer histories; add the histories as a column " +
 			"of the data file, or predict on a node"}
 	emptyHistory, q := schemas.NewHoldings(m.Schema, nil), c.scoringOptions()
@@ -94,7 +97,8 @@ func (c *Command) fileScorer() (*scorer, error) {
 // rows are scored by the same model. If the node has no personal model at that time, the federated
 // model scores the whole file.
 func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
-	s := &scorer{unknownOwnerNote: "the node stores no usable rows for these customers"}
+	s := &scorer{unknownOwnerNote: "the node stores no usable rows for these customers",
+		removeInputHint: livequality.RemoveInputHint("")}
 	var path string
 	err := c.withRetry(ctx, t, func(node *predictionClient) error {
 		path = c.modelPath(ctx, node)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
@@ -21,17 +20,14 @@ func (o *predictionWriter) warnOfSkew(ctx context.Context, t *cli.Terminal, name
 	if err != nil {
 		fmt.Fprintf(t.Err, "warning: cannot compare %s with the training rows: %v\n", name, err)
 	}
-	var flags []string
 	for _, f := range findings {
 		fmt.Fprintf(t.Err, "warning: %s throughout %s, unlike in the training rows, and the model "+
 			"relies on it\n", f, name)
-		flags = append(flags, "--ignore "+cli.ShellQuote(f.Column))
 	}
-	if len(flags) > 0 {
+	if len(findings) > 0 {
 		fmt.Fprintf(t.Err, "hint: if a column is known only after the outcome, these predictions are "+
-			"unreliable; retrain without it: run choir try with %s, or with --open and this file. "+
-			"Otherwise check the export, unless it is meant to cover only such rows\n",
-			strings.Join(flags, " "))
+			"unreliable; %s. Otherwise check the export, unless it is meant to cover only such rows\n",
+			o.scorer.removeInputHint)
 	}
 }
 
