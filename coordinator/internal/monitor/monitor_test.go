@@ -330,7 +330,8 @@ func TestAlerts(t *testing.T) {
 			w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "daily", Column: "price"}}
 		},
 		"warning drift: column paid of buy differs from the training rows on node n0: requests have a " +
-			"single value → if the column is known only after the outcome*update daily*--narrow": func(w *world) {
+			"single value → if the column is known only after the outcome*update daily*" +
+			"--narrow": func(w *world) {
 			w.drift(w.Nodes[0], "paid", day)
 			c := w.Nodes[0].Condition.Models[0].Drifted[0]
 			c.Requests, c.How = true, "constant"
@@ -433,8 +434,8 @@ func TestAlerts(t *testing.T) {
 		"warning blocked: 3 nodes *: release 4 of buy is not installed: it does worse": func(w *world) {
 			w.refuse(3, 9*day, 2*day)
 		},
-		"warning blocked: 6 nodes *: release 3 of buy is not installed: it does worse*→ check recent " +
-			"changes": func(w *world) {
+		"warning blocked: 6 nodes *: release 3 of buy is not installed: it does worse*→ " +
+			"check recent changes": func(w *world) {
 			w.refuse(len(w.Nodes), time.Minute)
 		},
 		"warning approval: job daily has no officer's approval → *approve " +

@@ -183,6 +183,13 @@ func (b *batcher) warn(skipped validate.Skipped) {
 			"values: %s\n",
 			strings.Join(skipped.Absent, ", "))
 	}
+	for _, c := range b.schema.Columns {
+		if c.Name != b.schema.Label && slices.Contains(skipped.Absent, c.Since) &&
+			!slices.Contains(skipped.Absent, c.Name) {
+			fmt.Fprintf(b.t.Err, "warning: dates in column %s are treated as missing, because they are "+
+				"measured from the absent column %s\n", c.Name, c.Since)
+		}
+	}
 	rowsfile.PrintSkipped(b.t, validate.Skipped{Warnings: skipped.Warnings, Doubts: skipped.Doubts})
 	for _, u := range b.unknownValues[:min(len(b.unknownValues), maxBadRowsShown)] {
 		fmt.Fprintf(b.t.Err, "warning: %s:%d: column %s: %s; %s", b.name, u.line, u.column, u.reason,
