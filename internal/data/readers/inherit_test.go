@@ -77,8 +77,8 @@ func TestInherit(t *testing.T) {
 			want: "[10 1 1][10 2 1][20 3 0][20 4 0]"},
 		{name: "interleaved", lines: "A,10,1,today,a\nB,20,3,,a\nA,NULL,2,NULL,a",
 			want: "[10 1 1][20 3 0][10 2 1]"},
-		{name: "only the first line counts", lines: "A,,1,,a\nA,11,2,,a\nA,,3,,a",
-			want: "[NaN 1 0][11 2 0][NaN 3 0]"},
+		{name: "only the first line counts", lines: "B,5,1,,a\nA,,1,,a\nA,11,2,,a\nA,,3,,a",
+			want: "[5 1 0][NaN 1 0][11 2 0][NaN 3 0]"},
 		{name: "zero on a later line", lines: "A,10,1,,a\nA,,2,0.00,a", want: "[10 1 0][10 2 0]"},
 		{name: "no group", lines: ",10,1,today,a\n,,2,,a", want: "[10 1 1][NaN 2 0]"},
 		{name: "filtered first line", lines: "A,10,1,today,a\nA,,2,,b", want: "[10 2 1]",
@@ -194,6 +194,38 @@ func TestInheritedCategoriesAndOwners(t *testing.T) {
 				})
 			if got != c.want || skipped.Rows != c.bad || err != nil {
 				t.Errorf("%s: got %s, %d bad, %v; want %s", c.name, got, skipped.Rows, err, c.want)
+			}
+		}
+	}
+}
+
+func TestGroupsWithoutTheirFirstLineAreSkipped(t *testing.T) {
+	const cut = "A,,,1,\nA,,,2,\nB,2026-03-01,5,3,x\nA,,7,4,\nC,,,5,\nB,,,6,"
+	for _, c := range []struct{ inherit, want, warning string }{
+		{"at total y", "3 6 ", "skipped 4 rows"},
+		{"total y", "3 5 6 ", "skipped 3 rows"}, // a later order may have no total
+		{"total", "1 2 3 4 5 6 ", ""},
+		{"y", "1 2 3 4 5 6 ", ""},
+	} {
+		s := datatest.SchemaOf(t, `{"name":"lines","unit":"line","label":"y","columns":[
+			{"name":"qty","kind":"numeric","max":9}, {"name":"order","kind":"key","group":true},
+			{"name":"at","kind":"time"}, {"name":"total","kind":"numeric","max":9},
+			{"name":"y","kind":"boolean","filled":true}]}`)
+		for name := range strings.FieldsSeq(c.inherit) {
+			s.Columns[schemas.ColumnIndex(s, name)].Inherit = true
+		}
+		csv := "order,at,total,qty,y\n" + cut
+		for _, text := range []string{csv, asJSONLines(csv), asWorkbook(t, csv)} {
+			got := ""
+			skipped, err := readers.Format("").Read(strings.NewReader(text), "f", s, readers.CSV{},
+				func(_ int, row schemas.Row) error {
+					got += fmt.Sprint(row[0], " ")
+					return nil
+				})
+			warned := strings.Join(skipped.Warnings, "")
+			if got != c.want || err != nil || !strings.Contains(warned, c.warning) ||
+				c.warning == "" && warned != "" {
+				t.Errorf("inherit %s: got %s, %q, %v; want %s", c.inherit, got, warned, err, c.want)
 			}
 		}
 	}

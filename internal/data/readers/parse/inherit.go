@@ -11,6 +11,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/present/format"
 )
 
 // inheritance fills the empty cells of columns with Inherit from the first line of their group. It
@@ -31,11 +32,16 @@ type inheritance struct {
 	// sparse is true if a first line may rightly have none of the inherited cells. Only the line
 	// directly after a damaged one is then suspected.
 	sparse bool
+	// scoring is true in batch prediction, which needs a result for every line.
+	scoring  bool
+	started  bool // whether any group has been seen
+	headless int  // number of lines that were skipped with errHeadless
 }
 
 // newInheritance returns nil if none of the columns that are read inherits.
 func newInheritance(s *schemas.Schema, f *fieldParser) *inheritance {
-	h := &inheritance{schema: s, missing: f.missing, group: schemas.GroupIndex(s)}
+	h := &inheritance{schema: s, missing: f.missing, group: schemas.GroupIndex(s),
+		scoring: f.config.scoring != nil}
 	for k := range s.Columns {
 		if c := &s.Columns[k]; (c.Inherit || c.Owner && !c.Group) && !f.config.scoring.skips(k) {
 			h.columns = append(h.columns, k)
@@ -71,6 +77,10 @@ var (
 		"group; correct the row, or choose a group column that identifies one order")
 )
 
+// errHeadless means that the file lacks the first line of a line's group, as when an export starts
+// in the middle of an order. Such a line is skipped, because it would replace a complete stored row.
+var errHeadless = errors.New("the first line of the group is missing")
+
 // fill replaces the empty cells of one line. cells[i] belongs to h.columns[i].
 func (h *inheritance) fill(group any, cells []any) error {
 	damaged := h.damaged
@@ -100,6 +110,10 @@ func (h *inheritance) fill(group any, cells []any) error {
 				"the line with the group's values first, or remove inherit from the column", c.Name)
 		}
 	}
+	if first.headless {
+		h.headless++
+		return errHeadless
+	}
 	return nil
 }
 
@@ -128,13 +142,40 @@ func (h *inheritance) startGroup(name string, cells []any, afterDamage bool) err
 		first.err = errFirstTooFar
 	case allEmpty && afterDamage:
 		first.err = errFirstDamaged
+	case allEmpty && !h.scoring && h.expectsValues():
+		first.headless = true
 	case allEmpty:
 		h.sparse = true
 	}
+	h.started = true
 	if err := h.firsts.add(name, first); err != nil || !anyEmpty {
 		return err
 	}
+	if first.headless {
+		h.headless++
+		return errHeadless
+	}
 	return first.err
+}
+
+// expectsValues reports whether a new group's line without any inherited cell must be a later line.
+// Every order has a time. Other columns may be optional, so they count only if there are several,
+// and only at the start of the file, where an export is cut.
+func (h *inheritance) expectsValues() bool {
+	return slices.ContainsFunc(h.columns, func(k int) bool {
+		c := &h.schema.Columns[k]
+		return c.Inherit && (c.Kind == schemas.Time || !h.started && !c.Filled && h.declared() > 1)
+	})
+}
+
+// warnings reports the lines that were skipped with errHeadless. h may be nil.
+func (h *inheritance) warnings(file string) []string {
+	if h == nil || h.headless == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s: skipped %s whose group lacks its first line, which holds the "+
+		"inherited values; export all lines with the same %s together", file,
+		format.Count(h.headless, "row"), h.schema.Columns[h.group].Name)}
 }
 
 func (h *inheritance) isEmpty(cell any) bool {
@@ -166,6 +207,9 @@ func CellText(cell any) string {
 
 // inheritError adds the position to an error from inheritance.fill.
 func (f *rowReader) inheritError(line int, err error) error {
+	if errors.Is(err, errHeadless) {
+		return err
+	}
 	if err == nil || errors.Is(err, errFirstDamaged) || errors.Is(err, errFirstTooFar) ||
 		errors.Is(err, errOtherOwner) {
 		return f.badRow(line, err)
@@ -205,6 +249,15 @@ func (f *tableReader) findInherited() error {
 // nextLine is like Table.Next, but fills the inherited cells. It returns the fields together with
 // the error if only inheritance failed.
 func (f *tableReader) nextLine() (line int, texts []string, err error) {
+	for {
+		if line, texts, err = f.fillLine(); !errors.Is(err, errHeadless) {
+			return line, texts, err
+		}
+		f.table.discardRow()
+	}
+}
+
+func (f *tableReader) fillLine() (line int, texts []string, err error) {
 	line, texts, err = f.table.Next()
 	h := f.inherits
 	if h == nil || errors.Is(err, io.EOF) {
@@ -228,6 +281,14 @@ func (f *tableReader) nextLine() (line int, texts []string, err error) {
 // nextLine is like NextRecord, but fills the inherited members of a JSON object. It returns the
 // object together with the error if only inheritance failed.
 func (f *LineReader) nextLine() ([]byte, error) {
+	for {
+		if text, err := f.fillLine(); !errors.Is(err, errHeadless) {
+			return text, err
+		}
+	}
+}
+
+func (f *LineReader) fillLine() ([]byte, error) {
 	text, err := f.NextRecord()
 	if sc := f.fields.config.scoring; sc != nil && err == nil {
 		sc.Cells = append(sc.Cells[:0], string(text))

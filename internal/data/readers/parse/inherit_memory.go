@@ -19,6 +19,8 @@ const (
 type firstCells struct {
 	cells []any
 	err   error // not nil if the group's real first line is unknown
+	// headless is true if the line only continues its group; see errHeadless.
+	headless bool
 }
 
 // firstLines holds the first lines of recent groups in two generations. Of older groups it keeps

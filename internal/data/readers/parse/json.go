@@ -67,7 +67,7 @@ func (f *LineReader) parseObject(line []byte, row schemas.Row) error {
 // addAliasHint extends an error about column k being missing from a JSON object. It adds a hint
 // that the column may have been renamed to one of the JSON keys that the schema does not list.
 func (f *LineReader) addAliasHint(err error, k int) error {
-	if f.everSeen[k] || len(f.skipped.Further) == 0 {
+	if len(f.skipped.Further) == 0 || f.everSeen[k] {
 		return err
 	}
 	hint := validate.AliasHint(f.schema, []int{k}, f.skipped.Further, nil)

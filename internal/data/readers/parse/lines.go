@@ -62,7 +62,9 @@ func (f *LineReader) readRow(
 		err = parse(text, row)
 	}
 	if err == nil {
-		err = f.finishRow(row)
+		if err = f.finishRow(row); errors.Is(err, errNoKey) {
+			err = f.addAliasHint(err, schemas.ColumnIndex(f.schema, f.lacksKey))
+		}
 	}
 	return f.Line, row, f.badRow(f.Line, err)
 }

@@ -38,7 +38,8 @@ func (f *rowReader) validateFile() (err error) {
 		r.Totals = f.table.totals.Found()
 	}
 	warnings, err := r.Decide(f.name, f.table.locate(all), config.AsIs)
-	f.skipped.Warnings = slices.Concat(f.skipped.Warnings, warnings, f.table.NoteWarnings())
+	f.skipped.Warnings = slices.Concat(f.skipped.Warnings, warnings, f.table.NoteWarnings(),
+		f.inherits.warnings(f.name))
 	return err
 }
 

@@ -74,7 +74,7 @@ func TestAPrivateJobShowsItsCalibration(t *testing.T) {
 func replayFolder(t *testing.T, dir string) *replay.Result {
 	t.Helper()
 	c := &replayCommand{File: filepath.Join(dir, "rows.csv"), Job: filepath.Join(dir, "job.yaml"),
-		Time: "day", From: "2", Nodes: new(2)}
+		DraftFlags: rowsfile.DraftFlags{Time: "day"}, From: "2", Nodes: new(2)}
 	quiet := &cli.Terminal{Out: io.Discard, Err: io.Discard}
 	out := rowsfile.NewOutput(c.File, filepath.Join(dir, "out"), "", false)
 	file, err := c.read(quiet, out)
