@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"choir.example/internal/data/datatest"
 	"choir.example/internal/data/schemas"
@@ -130,6 +131,7 @@ func TestDerivedInputsOnEveryRoute(t *testing.T) {
 
 func TestDerivedLabelsInFeedbackAndRows(t *testing.T) {
 	s := bareServer(t)
+	s.deps.Now = func() time.Time { return time.Date(2027, 3, 2, 0, 0, 0, 0, time.UTC) }
 	var m *model.Model
 	var want schemas.Row
 	for n, c := range datatest.DerivedCases() {
@@ -180,6 +182,45 @@ func TestFullWidthInputFollowsTheTable(t *testing.T) {
 		w := ask(s.handler(), "POST", inferPath, request, nil)
 		if w.Code != 200 || strings.Contains(w.Body.String(), "warnings") == width {
 			t.Errorf("foldWidth %v: %s", width, w.Body)
+		}
+	}
+}
+
+func TestFeedbackChecksAndReportsDerivedOutcomes(t *testing.T) {
+	const start = "2026-03-01 12:00"
+	days := schemas.Column{Since: "at", Max: 100}
+	fraud := schemas.Column{OneOf: []string{"SUSPECTED_FRAUD"}}
+	for _, c := range []struct {
+		column                          schemas.Column
+		predicted, resent, outcome, say string
+	}{
+		{days, start, "", "2026-03-04", "stored as 2.5 days"},
+		{days, start, "", "2026-02-24", "the date is before at"},
+		{days, start, "", "2026-03-12", "the date is in the future"},
+		{days, "", start, "2026-03-04", "stored as 2.5 days"},
+		{days, start, "2026-03-02", "2026-03-04", "stored as 2.5 days"},
+		{days, "", "soon", "2026-03-04", `"soon"`},
+		{fraud, start, "", "suspected fraud", "stored as false"},
+		{fraud, start, "", "suspected_fraud", "stored as true"},
+	} {
+		s, one := bareServer(t), datatest.Derived{Column: c.column, Start: c.predicted, Cell: ""}
+		s.deps.Now = func() time.Time { return time.Date(2026, 3, 10, 0, 0, 0, 0, time.UTC) }
+		table := one.Schema(t, true)
+		table.Grow = true
+		serveDerived(t, s, table)
+		request, _ := derivedRequests(one)
+		body := fmt.Sprintf(`{"prediction_id":%q,"outcome":%q`, predictionOf(t, s, request), c.outcome)
+		if c.resent != "" {
+			body += fmt.Sprintf(`,"inputs":[{"name":"at","shape":[1],"datatype":"BYTES","data":[%q]}]`,
+				c.resent)
+		}
+		taken, err := s.TakeFeedback(strings.NewReader(body + "}"))
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = "stored as " + taken.StoredAs
+		}
+		if !strings.Contains(got, c.say) || (len(storedValues(t, s, table)) == 1) != (err == nil) {
+			t.Errorf("%s: got %s; want %s", body, got, c.say)
 		}
 	}
 }

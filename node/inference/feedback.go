@@ -50,6 +50,9 @@ type FeedbackTaken struct {
 	// whose label this feedback made final.
 	Waiting int `json:"waiting,omitempty"`
 	Matured int `json:"matured,omitempty"`
+	// StoredAs is the value that a derived label got from a single outcome, such as "false" or
+	// "2.5 days".
+	StoredAs string `json:"stored_as,omitempty"`
 
 	// Grown describes how the table's schema was extended to accept the new rows, for example with
 	// a new category. That happens only if the schema has grow: true. Grown is nil if the schema
@@ -93,12 +96,16 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data", m.Name,
 			m.Schema.Name)
 	}
+	zoneless, err := f.fillStarts(own, examples)
+	if err != nil {
+		return nil, err
+	}
 	growth := growth.New(own)
 	sent, err := newInputRestorer(growth, p)
 	if err != nil {
 		return nil, err
 	}
-	outcomes, err := f.outcomes(sent, examples)
+	outcomes, err := f.outcomes(sent, examples, now)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +114,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	}
 	maturity := schemas.NewMaturity(own)
 	for i, o := range outcomes {
-		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless
+		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless || zoneless
 		// If the prediction's time is not known either, the store uses the time of arrival.
 		for _, row := range o.Rows {
 			if !p.resent && maturity.FillTime(row, p.at.Unix()) {
@@ -131,6 +138,9 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	answer := &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Examples: added,
 		Corrected: taken.Corrected, Expired: taken.Expired, Blocked: taken.Blocked,
 		Waiting: taken.Waiting, Matured: taken.Matured}
+	if taken.Expired+taken.Blocked == 0 {
+		answer.StoredAs = storedAs(own, outcomes)
+	}
 	if len(taken.Grown) > 0 {
 		answer.Grown = &taken.Grown
 	}

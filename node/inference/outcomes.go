@@ -3,6 +3,7 @@ package inference
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store"
@@ -23,7 +24,9 @@ type outcome struct {
 // outcomes pairs the feedback's labels with a prediction's input rows. The rows must already be
 // converted to the table's schema. A row whose outcome is not known yet is skipped, so that its
 // values are not added to the schema.
-func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome, error) {
+func (f *Feedback) outcomes(
+	sent *inputRestorer, rows []schemas.Row, now time.Time,
+) ([]outcome, error) {
 	own := sent.growth.Schema()
 	// The feedback applies either to all of the prediction's rows or to just one. `first` is the
 	// index in `rows` of the first row that it applies to. `number` is that row's position in the
@@ -54,7 +57,7 @@ func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome,
 		if err := sent.restore(o.row, rows[i]); err != nil {
 			return nil, err
 		}
-		if err := o.label(sent, rows[i], v); errors.Is(err, schemas.ErrNotBoolean) {
+		if err := o.label(sent, rows[i], v, now); errors.Is(err, schemas.ErrNotBoolean) {
 			return nil, fmt.Errorf("outcome: %w; give the outcome as true or false, even if your data "+
 				"files use other words for it", err)
 		} else if err != nil {
@@ -87,7 +90,7 @@ func (f *Feedback) byRow(n int, baskets bool) ([]any, error) {
 
 // label creates the training rows for one outcome by adding the label v to the input row. For a
 // recommender, v may be a list of items, and each item produces one row.
-func (o *outcome) label(sent *inputRestorer, row schemas.Row, v any) error {
+func (o *outcome) label(sent *inputRestorer, row schemas.Row, v any, now time.Time) error {
 	items, several := v.([]any)
 	switch {
 	case !several:
@@ -108,6 +111,7 @@ func (o *outcome) label(sent *inputRestorer, row schemas.Row, v any) error {
 	// A date was read in the table's time zone, which the release may not share. Keep the result.
 	if own := sent.growth.Schema(); own.LabelColumn().Since != "" {
 		o.labels = []any{schemas.ToText(own.LabelColumn(), o.Rows[0][own.LabelPlace():])}
+		return checkEnd(own, sent.p.model.Schema, o.Rows[0], v, now)
 	}
 	return nil
 }

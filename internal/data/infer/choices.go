@@ -150,7 +150,12 @@ func (p *profile) keep() error {
 	case p.hasPhrases():
 		p.asText()
 	case p.column.Kind == "", p.column.Kind == schemas.Time, p.rounded && !p.optional:
-		return fmt.Errorf("--keep: column %s cannot be an input: %s", p.name, p.ignored)
+		err := fmt.Errorf("--keep: column %s cannot be an input: %s", p.name, p.ignored)
+		if p.personal != "" {
+			return usererr.WithHint(err, "omit --keep, or export a coarser column whose values many "+
+				"customers share, such as the region or the age")
+		}
+		return err
 	}
 	p.ignored = ""
 	return nil

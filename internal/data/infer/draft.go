@@ -191,6 +191,7 @@ func (d *drafter) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.warnOfFewGroups()
 	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
 		Grow: true}, Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{},
 		Warnings: d.warnings}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
 )
 
 // The rows of a group, such as the lines of an order, share their split. If the draft misses a
@@ -199,6 +200,16 @@ func (d *drafter) groupColumn() *profile {
 		return d.columns[at]
 	}
 	return nil
+}
+
+// warnOfFewGroups warns if the caller's group column has too few values to split the rows by.
+func (d *drafter) warnOfFewGroups() {
+	if p := d.groupColumn(); p != nil && d.choices.Group != "" && p.words != nil &&
+		len(p.words) <= fewWords {
+		d.warn(p, fmt.Sprintf("the group column has only %s, so training or validation may get no "+
+			"rows; pass a column such as the order number to --group",
+			format.Count(len(p.words), "value")))
+	}
 }
 
 // countGroupsOnce removes the later rows of each group from the target, if the label is a property

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
+	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 )
@@ -173,6 +175,8 @@ func (p *profile) inferFromWords(rows int) {
 	switch what := p.personalValues(); {
 	case what != "":
 		p.ignorePersonal(what)
+	// The caller may know that a column such as "address" holds only regions.
+	case p.header.Contact && p.kept && len(p.words) <= fewIDs && p.asCategory(rows):
 	case p.header.Contact && (p.words == nil || len(p.words) > fewRows):
 		p.ignorePersonal("contact details")
 	case p.header.Person && p.header.Name && p.digits == 0:
@@ -191,6 +195,8 @@ func (p *profile) inferFromWords(rows int) {
 		p.ignored += "; if such text means a missing value, draft the schema again with --missing"
 	case p.isText() && p.numbers:
 		p.ignored = "the column mixes numbers with text"
+	case p.isText() && shareOf(p.distinct(maxInspected), isReferences) > .8:
+		p.asHashedID(rows)
 	case p.isText():
 		p.asText()
 	case p.header.Reference && 2*p.digits > p.values, p.mayBePersonal(), !p.asCategory(rows):
@@ -209,6 +215,16 @@ func (p *profile) isText() bool {
 	return p.long || different && words >= minTextWords ||
 		len(p.words) > fewWords && words >= 2*minTextWords && !p.header.Thing() ||
 		words >= 2 && p.isConversational()
+}
+
+// isReferences reports whether a value has no words, but only codes such as "c8812.1 + #AP-1041".
+func isReferences(value string) bool {
+	const minCode = 6 // bytes
+	return !slices.ContainsFunc(strings.Fields(value), func(token string) bool {
+		return strings.ContainsFunc(token, coltype.Unspaced) ||
+			strings.ContainsFunc(token, unicode.IsLetter) &&
+				(len(token) < minCode || !strings.ContainsFunc(token, unicode.IsDigit))
+	})
 }
 
 // isConversational reports whether at least a quarter of the values are questions or requests.

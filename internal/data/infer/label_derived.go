@@ -171,6 +171,9 @@ func (d *drafter) limitNegatives(p *profile, r durationRange, values int) {
 		r.low = 0
 		d.warn(p, fmt.Sprintf("the duration is negative in %s; training treats it as 0",
 			format.Count(r.negative, "row")))
+	} else if r.negative > 0 {
+		d.warn(p, fmt.Sprintf("the duration is negative in %d of %d rows, so the model may predict "+
+			"negative values; unless that is intended, check its start and its end", r.negative, values))
 	}
 	p.setElapsedRange(r.low, r.high)
 }

@@ -46,14 +46,25 @@ func (e explainer) label(guessed string) {
 			schemas.Quoted(guessed))
 	case c.OneOf != nil:
 		e.comment(c.Name, "true for these values, and false for any other")
+		e.suggestDelay("changes")
 	case c.Filled:
 		e.comment(c.Name, "true if the cell has a value")
-		if s.LabelDelay == "" {
-			e.note("recent rows count as false even if %s is filled later; to wait for their outcome, "+
-				"pass a delay such as --label-delay 30d (it needs a date column)", c.Name)
-		}
+		e.suggestDelay("is filled")
 	case c.Duration != "":
 		e.note("the model predicts %s as %s", c.Name, schemas.Derivation(&c))
+	}
+}
+
+// suggestDelay suggests a label delay if the schema has none. `event` says what can still happen to
+// the label's cell.
+func (e explainer) suggestDelay(event string) {
+	s, needs := e.d.Schema, ""
+	if !slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time }) {
+		needs = " (it needs a date column)"
+	}
+	if s.LabelDelay == "" {
+		e.note("recent rows count as false even if %s %s later; to wait for their outcome, pass a "+
+			"delay such as --label-delay 30d%s", s.Label, event, needs)
 	}
 }
 
@@ -75,12 +86,16 @@ func (e explainer) dates() {
 		return
 	}
 	e.comment(when, "when the prediction is made; other dates are measured from it")
+	var parts []string
 	if e.flags.Time == "" && e.flags.Since == "" {
-		e.note("the time column is %s; choose another with --time", when)
+		parts = append(parts, "the time column is "+when+" (change it with --time)")
 	}
 	if later != nil {
-		e.note("later dates are ignored: %s; if one is known at %s, use it with --keep COLUMN",
-			firstNames(later), when)
+		parts = append(parts, fmt.Sprintf("later dates are ignored: %s (if one is known at %s, use it "+
+			"with --keep COLUMN)", firstNames(later), when))
+	}
+	if parts != nil {
+		e.note("%s", strings.Join(parts, "; "))
 	}
 }
 
@@ -92,19 +107,26 @@ func (e explainer) groups() {
 	}
 	group := s.Columns[k].Name
 	e.comment(group, "rows with the same value share their split")
-	if e.flags.Group == "" {
-		e.note("rows with the same %s stay together in training or validation; change this with "+
-			"--group COLUMN or --group none", group)
-	}
 	var inherited []string
 	for _, c := range s.Columns {
 		if c.Inherit {
 			inherited = append(inherited, c.Name)
 		}
 	}
+	var facts, flags []string
+	if e.flags.Group == "" {
+		facts, flags = []string{"stay together in training or validation"}, []string{"--group"}
+	}
 	if inherited != nil && e.flags.Inherit == nil {
-		e.note("later rows of a group inherit %s from its first row; change this with --inherit COLUMN "+
-			"or --inherit none", firstNames(inherited))
+		facts = append(facts, "inherit "+firstNames(inherited)+" from the first one")
+		flags = append(flags, "--inherit")
+	}
+	for i, flag := range flags {
+		flags[i] = flag + " COLUMN or " + flag + " none"
+	}
+	if facts != nil {
+		e.note("rows with the same %s %s; change this with %s", group, strings.Join(facts, ", and "),
+			strings.Join(flags, ", and "))
 	}
 }
 
@@ -122,12 +144,15 @@ func explainMissingKey(t *cli.Terminal, d *infer.Draft) {
 		flags = []string{"--key COLUMN"}
 	}
 	fmt.Fprintf(t.Err, "warning: without a key, a later export cannot update the outcome of a stored "+
-		"row, which a label delay relies on; pass %s\n", strings.Join(flags, " "))
+		"row, which a label delay relies on; pass %s, or import only final outcomes and then run "+
+		"choir data complete --until DATE\n", strings.Join(flags, " "))
 }
+
+// maxShown is the number of column names that a note lists.
+const maxShown = 8
 
 // firstNames quotes the first few names, and says how many more there are.
 func firstNames(all []string) string {
-	const maxShown = 8
 	names := slices.Clone(all[:min(len(all), maxShown)])
 	for i, name := range names {
 		names[i] = fmt.Sprintf("%.40q", name)

@@ -149,7 +149,10 @@ func explainKeyAndZone(t *cli.Terminal, d *infer.Draft, keyGiven bool) {
 
 // printIgnored prints the columns that the drafted schema ignores.
 func printIgnored(t *cli.Terminal, d *infer.Draft) {
-	if len(d.Schema.Ignore) > 0 {
+	if n := len(d.Schema.Ignore); n > maxShown {
+		fmt.Fprintf(t.Err, "note: %d columns are ignored; %s lists them, with the reasons\n", n,
+			shopsfile.Schema)
+	} else if n > 0 {
 		fmt.Fprintf(t.Err, "note: ignored columns: %s; see %s for the reasons\n",
 			firstNames(d.Schema.Ignore), shopsfile.Schema)
 	}

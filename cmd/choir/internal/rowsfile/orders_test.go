@@ -428,3 +428,40 @@ func TestDraftsAgreeWithImports(t *testing.T) {
 		"a negative duration in few rows": negative(30),
 	})
 }
+
+func TestDraftExplainsDoubtfulChoices(t *testing.T) {
+	column := func(name string, cell func(i int) string) []string {
+		return all(orderLines(name, cell))
+	}
+	references := column("payment", func(i int) string {
+		return fmt.Sprintf("rX%dq.1 + #AP-%d.1", 7919*i, 4000+i)
+	})
+	region := func(i int) string {
+		return cycle("上海 北京 江苏省 广东省 浙江省 四川省 湖北省")(i / 2)
+	}
+	street := func(i int) string { return fmt.Sprint("lane-", i) }
+	address := DraftFlags{Keep: all("收货地址")}
+	checkDrafts(t, map[string]draftCase{
+		"references are no text": {files: references, label: "back", want: all("\n  - payment  #"),
+			not: all("kind: text")},
+		"many negative durations": {label: "end", flags: DraftFlags{Since: "start"},
+			files: column("start,end", func(i int) string {
+				return placedAt(i, 2) + "," + placedAt(i, 1+i%5)
+			}), want: all("the duration is negative in 60 of 300 rows")},
+		"regions are kept": {files: column("收货地址", region), label: "back", flags: address,
+			want: all("收货地址, kind: category.*北京")},
+		"regions are not used unasked": {files: column("收货地址", region), label: "back",
+			not: all("北京")},
+		"addresses are not kept": {files: column("收货地址", street), label: "back", flags: address,
+			refusal: "cannot be an input.*\n.*a coarser column"},
+		"few groups": {files: column("payment", cycle("card cash bill")), label: "back",
+			flags: DraftFlags{Group: "payment"}, want: all("the group column has only 3 values")},
+		"a status may change": {files: all(webShop(4001)), label: "Financial Status",
+			positive: "refunded",
+			want:     all("changes later.*--label-delay 30d\n", "together.*and inherit")},
+		"no key": {files: all(mall()), label: "returned", flags: DraftFlags{LabelDelay: "30d"},
+			want: all("without a key.*choir data complete --until")},
+		"many ignored columns": {label: "back", wantJoint: all("note: 9 columns are ignored"),
+			files: column("a,b,c,d,e,f,g,h,i", func(int) string { return ",,,,,,,," })},
+	})
+}

@@ -88,6 +88,9 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if taken.Blocked > 0 {
 		summary += fmt.Sprintf(", %d blocked (erased customers)", taken.Blocked)
 	}
+	if taken.StoredAs != "" {
+		summary += "; the outcome is stored as " + taken.StoredAs
+	}
 	if taken.Grown != nil {
 		summary += "; " + taken.Grown.String()
 	}
