@@ -47,7 +47,8 @@ type Draft struct {
 	Key   []string
 	Owner string
 
-	inherited []string // see Inherits
+	inherited    []string          // see Inherits
+	leakWarnings map[string]string // the entries of Warnings that Exclude withdraws, by column
 }
 
 // DraftOptions holds the caller's options for inferring a schema.

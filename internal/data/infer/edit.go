@@ -11,6 +11,8 @@ import (
 // Exclude stops a column from being an input, and records why. The column moves to the ignore list,
 // unless it is part of the key. If it is ignored already, only its reason changes.
 func Exclude(d *Draft, name, why string) {
+	d.Warnings = slices.DeleteFunc(d.Warnings,
+		func(w string) bool { return w == d.leakWarnings[name] })
 	s := d.Schema
 	k := schemas.ColumnIndex(s, name)
 	switch {

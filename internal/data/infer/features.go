@@ -145,7 +145,11 @@ func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
 	text := fmt.Sprintf("possible label leakage: this column alone explains %.0f %% of the label's "+
 		"variation; ignore the column unless its value is known at prediction time", 100*explained)
 	p.note = joinNotes("warning: "+text, p.note)
-	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", p.name, text))
+	if out.leakWarnings == nil {
+		out.leakWarnings = map[string]string{}
+	}
+	out.leakWarnings[p.name] = fmt.Sprintf("column %s: %s", p.name, text)
+	out.Warnings = append(out.Warnings, out.leakWarnings[p.name])
 }
 
 // addTimeParts adds derived columns for the time components (hour, weekday, month) that vary in the

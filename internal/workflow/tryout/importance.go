@@ -94,7 +94,8 @@ func (r *Result) ImportanceNote() string {
 	}
 	text := fmt.Sprintf("%s (degradation in %s when shuffled)", strings.Join(each, ", "),
 		r.metricTitle())
-	if r.Series == nil && !r.GainOverBaseline.clearlyAbove() {
+	if r.Series == nil && r.Leak == nil && r.Outcome != tooFewRows &&
+		!r.GainOverBaseline.clearlyAbove() {
 		text += "; possibly none matters, because the model does not clearly beat the baseline"
 	}
 	return text

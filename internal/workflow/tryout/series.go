@@ -46,7 +46,7 @@ type keyColumn struct {
 // in some key columns. findSeries chooses the fewest key columns that give each series one row per
 // time step, at regular intervals.
 func (c Config) findSeries(records []*record) *Series {
-	if c.Schema.LabelColumn().Kind != schemas.Numeric {
+	if c.Schema.LabelColumn().Kind != schemas.Numeric || areOrderLines(c.Schema, records) {
 		return nil
 	}
 	steps := stepsOf(records)
@@ -75,6 +75,17 @@ func (c Config) findSeries(records []*record) *Series {
 		s.Columns = append(s.Columns, column.name)
 	}
 	return s
+}
+
+// areOrderLines reports whether the records form groups, most of which lie at a single time.
+func areOrderLines(s *schemas.Schema, records []*record) bool {
+	later := 0
+	for _, r := range records {
+		if r.time > r.start {
+			later++
+		}
+	}
+	return schemas.GroupIndex(s) >= 0 && 2*later < len(records)
 }
 
 // stepsOf returns each record's time step. Each node's distinct times are numbered from 1, and a

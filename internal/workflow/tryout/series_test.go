@@ -50,6 +50,23 @@ func TestSeriesAreFoundInTheRows(t *testing.T) {
 	}
 }
 
+func TestOrderLinesAreNoSeries(t *testing.T) {
+	const schema = `{name: s, unit: row, label: y, columns: [{name: at, kind: time},
+		{name: g, group: true}, {name: line, kind: numeric, max: 9}, {name: y, kind: numeric, max: 9}]}`
+	for series, group := range map[bool]func(int) int{
+		false: func(i int) int { return i / 3 }, true: func(i int) int { return i / 15 }} {
+		f, err := loadFleet(chain(t, schema, "at,g,line,y", []int{360, 360}, func(_, i int) string {
+			return fmt.Sprintf("%s,g%d,%d,%d", day(i/3), group(i), i%3, i%7)
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if series != (f.series != nil) {
+			t.Errorf("series %+v, want %v", f.series, series)
+		}
+	}
+}
+
 // Every series rises by 1 per day, a trend that no column captures. The mean of its last 7 days
 // equals the value on the fourth-last day, so the 10 test days are 4 to 13 above that mean.
 func TestTheRecentMeanIsTheTrivialAnswerOfASeries(t *testing.T) {

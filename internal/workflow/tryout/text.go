@@ -105,6 +105,17 @@ func (r *Result) SharedNote() string {
 		strings.Join(each, ", ")
 }
 
+// ImprovedNote explains why ImprovedNodes counts fewer nodes than there are, or returns "".
+func (r *Result) ImprovedNote() string {
+	for _, m := range r.Models {
+		if _, evaluated := m.countImproved(); evaluated < r.Nodes {
+			return fmt.Sprintf("nodes improved: counts only those of the %d nodes whose test rows can "+
+				"tell the models apart", r.Nodes)
+		}
+	}
+	return ""
+}
+
 // Warnings returns the notes from training, for example that training ended too soon. It adds a
 // warning for each model that could not be trained.
 func (r *Result) Warnings() (all []string) {

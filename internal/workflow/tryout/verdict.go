@@ -103,6 +103,9 @@ func (r *Result) Verdict() string {
 func (r *Result) Headline() string {
 	switch r.Outcome {
 	case tooFewRows:
+		if r.Metric == "auc" {
+			return "There are too few test rows of one class to compare the models"
+		}
 		return "There are too few test rows to compare the models"
 	case baselineWins:
 		ahead := func(m *Model) bool { return m.Federated.advantage(r.Baseline) > 0 }

@@ -98,6 +98,21 @@ func TestAnHonestColumnMattersMostAndAllMetricsAgree(t *testing.T) {
 	}
 }
 
+func TestFewPositiveTestRowsAreExplained(t *testing.T) {
+	t.Parallel()
+	rows := 0
+	r := run(t, orders(t, 1, 100, "kind: boolean", func(_ *rand.Rand, _, refund float64) any {
+		rows++
+		return refund > .85 && rows <= 100 // two shops have one class
+	}))
+	if !strings.Contains(r.Headline(), "test rows of one class") ||
+		!strings.Contains(r.ImprovedNote(), "of the 3 nodes") ||
+		!strings.HasPrefix(r.ImportanceNote(), "refund") ||
+		strings.Contains(r.ImportanceNote(), "possibly none") {
+		t.Error(r.Headline(), r.ImprovedNote(), r.ImportanceNote())
+	}
+}
+
 func TestACoinSeldomPays(t *testing.T) {
 	tier.Soak.Require(t)
 	t.Parallel()

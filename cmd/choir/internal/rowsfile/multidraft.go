@@ -56,14 +56,15 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 		return nil, WithHint(err)
 	}
 	d := joint.Draft
-	printWarnings(t, d)
 	for i := range c.Shops {
 		c.Shops[i].Read = from.Flags.withDetected(from.Format, joint.Settings[i])
 	}
 	if from.Review != nil {
-		if err := from.Review(d, c.Shops); err != nil {
-			return nil, err
-		}
+		err = from.Review(d, c.Shops)
+	}
+	printWarnings(t, d) // after the review, which settles some of them
+	if err != nil {
+		return nil, err
 	}
 	c.Schema, c.PersonalNodes = d.Schema, joint.NodesArePeople
 	if from.Schema != "" {

@@ -19,6 +19,10 @@ const (
 	// A status can have up to maxPlaceholders values before the outcome, such as "invoiced" and
 	// "shipped". Each must occur in minRepeats open rows, which rules out names and ids.
 	maxPlaceholders, minRepeats = 5, 3
+	// Each must also be minRateRatio times as common as in labelled rows, some of which may be open.
+	minRateRatio = 4
+	// The fractions of rows that count as nearly all, and as hardly any.
+	nearlyAll, hardlyAny = .9, .02
 )
 
 // share counts the rows that hold certain values.
@@ -57,6 +61,7 @@ func (t *table) farAbove(a, b share) bool {
 type difference struct {
 	column         *column
 	values         []int32 // most common first
+	others         bool    // the difference is in all values except these
 	open, labelled share
 }
 
@@ -66,7 +71,9 @@ func (t *table) differenceIn(c *column, values ...int32) *difference {
 	return d
 }
 
-func (d *difference) holds(r *row) bool { return slices.Contains(d.values, r.values[d.column.at]) }
+func (d *difference) holds(r *row) bool {
+	return slices.Contains(d.values, r.values[d.column.at]) != d.others
+}
 
 func (d *difference) shareOf(rows []*row) share {
 	s := share{rows: float64(len(rows))}
@@ -98,10 +105,35 @@ func (t *table) difference(c *column) *difference {
 		d := t.differenceIn(c, value)
 		// Several new numbers are new prices or years, and not placeholders.
 		isAmount := c.Kind == schemas.Numeric && value != common[0] && !c.isBlank(value)
-		return isAmount || d.open.rate() < minOddsRatio*d.labelled.rate()
+		return isAmount || d.open.rate() < minRateRatio*d.labelled.rate()
 	})
 	for _, values := range [][]int32{rare, common[:min(len(common), 1)]} {
-		if d := t.differenceIn(c, values...); d.open.rate() >= .5 && t.farAbove(d.open, d.labelled) {
+		d := t.differenceIn(c, values...)
+		if d.open.rate() >= .5 && t.farAbove(d.open, d.labelled) && !t.mayBeBias(d) {
+			return d
+		}
+	}
+	return nil
+}
+
+// mayBeBias reports whether ordinary values merely dominate the unlabelled rows. Those rows are not
+// a fair sample: they can be the cancelled orders of one vendor.
+func (t *table) mayBeBias(d *difference) bool {
+	return t.openIsUnlabelled && d.open.rate() < nearlyAll && d.labelled.rate() > hardlyAny &&
+		!slices.ContainsFunc(d.values, d.column.isBlank)
+}
+
+// erased finds a column that an outcome empties or sets to zero, as a cancellation does to an
+// amount: the blank is tied to the label, and open rows hardly have it. It returns nil otherwise.
+func (t *table) erased(c *column) *difference {
+	for value := range int32(len(c.values)) {
+		if !c.isBlank(value) {
+			continue
+		}
+		blank := t.differenceIn(c, value)
+		if t.farAbove(blank.labelled, blank.open) && t.labelTie(blank.holds) > 0 {
+			d := &difference{column: c, values: blank.values, others: true}
+			d.open, d.labelled = d.shareOf(t.open), d.shareOf(t.labelled)
 			return d
 		}
 	}
@@ -112,19 +144,36 @@ func (t *table) difference(c *column) *difference {
 func (c *column) isBlank(value int32) bool { return value == empty || c.values[value] == "0" }
 
 func (d *difference) finding() Finding {
-	var values []string
+	var names []string
 	for _, value := range d.values {
 		switch text := d.column.values[value]; {
 		case value == empty:
-			values = append(values, "empty")
+			names = append(names, "empty")
 		case text == anyDate, text == earlierDate:
-			values = append(values, text)
+			names = append(names, text)
 		case d.column.Kind == schemas.Boolean && schemas.IsBoolean(text):
-			values = append(values, fmt.Sprint(text == "1"))
+			names = append(names, fmt.Sprint(text == "1"))
+		case d.column.Kind == schemas.Numeric && d.column.isBlank(value):
+			names = append(names, `"0"`)
 		default:
-			values = append(values, fmt.Sprintf("%.40q", text))
+			names = append(names, fmt.Sprintf("%.40q", d.column.spellings[value]))
 		}
 	}
-	return Finding{d.column.Name, fmt.Sprintf("it is %s in %.0f %% of the open rows and in %.0f %% "+
-		"of the labelled rows", strings.Join(values, " or "), 100*d.open.rate(), 100*d.labelled.rate())}
+	values := strings.Join(names, " or ")
+	// If most rows of both kinds agree, the evidence is in the exceptions.
+	exceptions := fmt.Sprintf("in %.0f of %.0f open rows, but in %.0f of %.0f labelled rows",
+		d.open.rows-d.open.hits, d.open.rows, d.labelled.rows-d.labelled.hits, d.labelled.rows)
+	f := Finding{Column: d.column.Name}
+	switch {
+	case d.others:
+		f.Reason = fmt.Sprintf("it is %s %s, where this reveals the label", values, exceptions)
+	case d.labelled.rate() <= .5:
+		f.Reason = fmt.Sprintf("it is %s in %.0f %% of the open rows and in %.0f %% of the labelled rows",
+			values, 100*d.open.rate(), 100*d.labelled.rate())
+	case slices.Equal(d.values, []int32{empty}):
+		f.Reason = "it is filled " + exceptions
+	default:
+		f.Reason = fmt.Sprintf("it differs from %s %s", values, exceptions)
+	}
+	return f
 }

@@ -33,6 +33,12 @@ func (t *table) lateDate(c *column) *Finding {
 	return late
 }
 
+// isUsable reports whether open rows have a date, and enough labelled rows to learn from it.
+func (t *table) isUsable(date *column) bool {
+	return len(t.offsets(date, t.open)) > 0 &&
+		float64(len(t.offsets(date, t.labelled))) > hardlyAny*float64(len(t.labelled))
+}
+
 // clearlyAbove reports whether a is significantly higher than b, by more than a tenth of the rows.
 func (t *table) clearlyAbove(a, b share) bool {
 	return a.rate() > b.rate()+.1 && t.significant(a, b, 1)

@@ -9,6 +9,9 @@ import (
 // explains reports whether the shop or the calendar explains a difference, so that the column is
 // not late.
 func (t *table) explains(d *difference) bool {
+	if rows := t.unfinished(d); rows != nil {
+		t = t.without(func(r *row) bool { return rows[r] })
+	}
 	switch {
 	case t.followsShop(d):
 		return true
@@ -40,7 +43,8 @@ func (t *table) hasConstantPeriod(c *column) bool {
 		if c.isBlank(int32(value)) || count < n/longPeriods || 2*count > n {
 			continue
 		}
-		constant := &difference{c, []int32{int32(value)}, share{1, 1}, share{float64(count), float64(n)}}
+		constant := &difference{column: c, values: []int32{int32(value)}, open: share{1, 1},
+			labelled: share{float64(count), float64(n)}}
 		if t.hasSimilarPeriod(constant, n/longPeriods) {
 			return true
 		}
@@ -95,21 +99,26 @@ func (t *table) differsAtTheSameTime(d *difference) bool {
 
 // hasSimilarPeriod reports whether some run of consecutive labelled rows resembles the open rows,
 // and not by chance (a scan statistic). Examples are the weeks between two promotions, and the time
-// since a column was discontinued. No run starts in the newest tenth of the rows, because those may
-// be unfinished although they have a label.
+// since a column was introduced. No run starts in the newest tenth of the rows, because those may
+// be unfinished although they have a label. If open rows hold one value, its run must have ended:
+// otherwise the column is late or discontinued, and of no use for predictions either way.
 func (t *table) hasSimilarPeriod(d *difference, minRows int) bool {
 	n := len(t.labelled)
+	if len(d.values) == 1 && !d.others && d.open.rate() >= nearlyAll {
+		n -= len(t.newestLike(d))
+	}
 	before := make([]float64, n+1) // the number of hits before each row
 	for i := range n {
 		before[i+1] = before[i] + d.shareOf(t.labelled[i:i+1]).hits
 	}
+	all := share{before[n], float64(n)}
 	for length := max(minOpenRows, minRows); length < n; length += length / 2 {
 		run := share{rows: float64(length)}
 		for start := 0; start+max(length, n/10) <= n; start++ {
 			run.hits = max(run.hits, before[start+length]-before[start])
 		}
 		if d.resemblesOpen(run.rate()) &&
-			t.significant(run, d.labelled.without(run), float64(n)/run.rows) {
+			t.significant(run, all.without(run), float64(n)/run.rows) {
 			return true
 		}
 	}

@@ -3,12 +3,14 @@
 // like the rows that a model will be asked about.
 //
 // An input is late if most open rows lack it or hold a placeholder, while labelled rows do not
-// (compare.go). It is not late if the calendar or the shop explains the difference (explain.go).
+// (compare.go), or if an outcome erases it. It is not late if the calendar or the shop explains the
+// difference (explain.go). Labelled rows that are still open explain nothing (unfinished.go).
 // A date is also late if the outcome moves it (dates.go).
 // The check reads cells rather than rows of the schema, because open rows need not fit the schema.
 package leakage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -58,6 +60,9 @@ func Review(d *infer.Draft, c Config) (*Report, error) {
 	if k := schemas.GroupIndex(d.Schema); k >= 0 {
 		r.group = d.Schema.Columns[k].Name
 	}
+	if r.Checked && !t.openIsUnlabelled {
+		t.reviewCopies(r)
+	}
 	// Without labelled rows there is nothing to compare, and nothing to train on either.
 	if !r.Checked || len(t.labelled) == 0 {
 		return r, nil
@@ -68,8 +73,9 @@ func Review(d *infer.Draft, c Config) (*Report, error) {
 	for _, input := range t.inputs[:len(inputs)] {
 		kept := func(name string) bool { return infer.SameName(name, input.Name) }
 		late := t.movedDate(input)
-		if diff := t.difference(input); diff != nil && !t.explains(diff) {
+		if diff := cmp.Or(t.difference(input), t.erased(input)); diff != nil && !t.explains(diff) {
 			late = new(diff.finding())
+			r.Unfinished = max(r.Unfinished, len(t.unfinished(diff)))
 		} else if diff != nil && late == nil {
 			r.Explained = append(r.Explained, diff.finding())
 		}
@@ -84,7 +90,7 @@ func Review(d *infer.Draft, c Config) (*Report, error) {
 	for _, date := range t.inputs[len(inputs):] {
 		if late := t.lateDate(date); late != nil {
 			r.Excluded = append(r.Excluded, *late)
-		} else if r.LacksTime == "" && len(t.offsets(date, t.open)) > 0 {
+		} else if r.LacksTime == "" && t.isUsable(date) {
 			r.Added = append(r.Added, date.Name)
 		}
 	}

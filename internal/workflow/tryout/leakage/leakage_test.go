@@ -122,6 +122,10 @@ func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
 			x: func(o order) any { return when[any](o.i >= 1540, "", o.IntN(9)) }},
 		"late and introduced": {late: true, columns: number, isOpen: scattered,
 			x: func(o order) any { return when[any](o.open || o.i < 600, "", o.IntN(9)) }},
+		"discontinued": {late: true, columns: number,
+			x: func(o order) any { return when[any](o.i >= 1400, "", o.IntN(9)) }},
+		"pending in the newest labelled rows": {late: true, columns: category,
+			x: func(o order) any { return when(o.i >= 1400, "pending", o.oneOf("a", "b")) }},
 		"twelve open rows": {late: true, columns: number, isOpen: from(1988),
 			x: func(o order) any { return when[any](o.open, "", o.IntN(9)) }},
 
@@ -138,8 +142,15 @@ func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
 			x: func(o order) any { return when(o.i/200%4 == 3 && !o.open && o.chance(.4), "a", "") }},
 		"a promotion": {columns: number,
 			x: func(o order) any { return when(o.open || o.i/150 == 4, 1, 0) }},
-		"discontinued": {columns: number,
-			x: func(o order) any { return when[any](o.i >= 1400, "", o.IntN(9)) }},
+		"a default that has become common": {columns: number,
+			x: func(o order) any { return when(o.i >= 1400 && o.chance(.66), 0, 1+o.IntN(99)) }},
+		"new carriers": {columns: category, x: func(o order) any {
+			return when(o.i < 1400, o.oneOf("a", "b"), o.oneOf("c", "d", "e"))
+		}},
+		"a year that began in the labelled rows": {columns: number, rows: 3000, isOpen: from(2500),
+			x: func(o order) any { return o.at().Year() }},
+		"a vendor whose orders are often stuck": {columns: category, isOpen: scattered,
+			x: func(o order) any { return when(o.chance(when(o.open, .64, .05)), "a", o.oneOf("b", "c")) }},
 		"introduced": {columns: number,
 			x: func(o order) any { return when[any](o.i < 1400, "", o.IntN(9)) }},
 		"a rare flag in few rows": {columns: number, isOpen: from(1960),
@@ -286,6 +297,17 @@ func TestDatesThatAreNamedAfterChangesStayIgnored(t *testing.T) {
 		if input != (r.Added != nil) || input != (r.Excluded == nil) {
 			t.Errorf("%s: %+v", name, r)
 		}
+	}
+}
+
+func TestADateThatLabelledRowsLackStaysIgnored(t *testing.T) {
+	cancelled := func(o order) any { return when(o.open && o.chance(.3), o.after(2, 1), "") }
+	d := draft(t, kg)
+	d.Schema.Ignore = []string{"x"}
+	d.Ignored = []infer.Ignored{{Name: "x", As: &schemas.Column{Name: "x", Since: "at", Max: 9}}}
+	r := review(t, d, Config{Files: []File{write(t, export(1, 2000, scattered, cancelled))}})
+	if r.Added != nil {
+		t.Errorf("%+v", r)
 	}
 }
 

@@ -10,7 +10,11 @@ import (
 // Report is the result of Review. Scripts depend on its JSON encoding.
 type Report struct {
 	Rows    int  `json:"rows"`    // number of open rows; the rows of a group count once
-	Checked bool `json:"checked"` // false if there were too few open rows
+	Checked bool `json:"checked"` // false if there were too few open rows, or if Closed
+	// Closed is true if the open rows are copies of labelled rows, including their outcomes.
+	Closed bool `json:"closed,omitempty"`
+	// Unfinished counts the labelled rows that seem to be still open; a group counts once.
+	Unfinished int `json:"unfinished,omitempty"`
 	// Excluded lists the late columns that are not inputs. Kept lists those that the user kept.
 	Excluded []Finding `json:"excluded,omitempty"`
 	Kept     []Finding `json:"kept,omitempty"`
@@ -42,6 +46,9 @@ func (r *Report) Summary() string {
 	switch {
 	case r.Rows == 0:
 		return "no open rows to check; pass --open FILE with rows whose outcome is not known yet"
+	case r.Closed:
+		return "not checked, because the open rows are copies of labelled rows, including their " +
+			"outcomes; pass --open FILE with rows whose outcome is not known yet"
 	case !r.Checked:
 		return fmt.Sprintf("too few open rows to check: %s; pass --open FILE with at least %d", rows,
 			minOpenRows)
@@ -58,6 +65,9 @@ func (r *Report) Summary() string {
 	} else if r.Excluded == nil && r.Kept == nil {
 		text += " and found no input that is known only afterwards"
 	}
+	if r.Unfinished > 0 {
+		text += "; some labelled rows are still open, so use --label-delay"
+	}
 	if r.Rows < fewOpenRows {
 		text += "; so few rows can miss a column that is rarely filled"
 	}
@@ -70,6 +80,11 @@ func (r *Report) Warnings() (all []string) {
 		all = append(all, fmt.Sprintf("open rows lack the time column %s, so predictions will lack the "+
 			"inputs that are derived from it; export it, or choose an earlier date with --time",
 			r.LacksTime))
+	}
+	if r.Unfinished > 0 {
+		all = append(all, fmt.Sprintf("at least %d labelled rows seem to be still open, but count as if "+
+			"their label were final, which distorts the model and its metrics; remove them from the "+
+			"export, or pass a --label-delay that covers them, such as 30d", r.Unfinished))
 	}
 	fix := "remove --keep"
 	if r.fixed {

@@ -26,15 +26,18 @@ type table struct {
 	labelled []*row // in time order, or in file order if there are no times
 	byShop   []*row // the labelled rows of one shop after another, in file order
 	open     []*row
+
+	openIsUnlabelled bool // the open rows are the rows without a label, and not those of a file
 }
 
 // column is a column of the files. Its distinct values are numbered, and `empty` is the first.
 type column struct {
 	schemas.Column
-	at      int // index in a row's values
-	values  []string
-	numbers map[string]int32
-	absent  bool // true if no file of open rows has the column
+	at        int      // index in a row's values
+	values    []string // canonical texts
+	spellings []string // the first cell with each value
+	numbers   map[string]int32
+	absent    bool // true if no file of open rows has the column
 }
 
 const empty = 0
@@ -49,7 +52,7 @@ type row struct {
 
 // readTable reads the labelled and the open rows.
 func readTable(s *schemas.Schema, inputs []schemas.Column, c Config) (*table, error) {
-	t := &table{}
+	t := &table{openIsUnlabelled: len(c.Open) == 0}
 	for _, input := range inputs {
 		t.inputs = append(t.inputs, t.add(input))
 	}
@@ -92,7 +95,7 @@ func readTable(s *schemas.Schema, inputs []schemas.Column, c Config) (*table, er
 }
 
 func (t *table) add(c schemas.Column) *column {
-	added := &column{Column: c, at: len(t.all), values: []string{""},
+	added := &column{Column: c, at: len(t.all), values: []string{""}, spellings: []string{""},
 		numbers: map[string]int32{"": empty}}
 	t.all = append(t.all, added)
 	if c.Since != "" {
@@ -133,7 +136,7 @@ func (t *table) read(file File, s *schemas.Schema) (rows []*row, absent []bool, 
 				offset = secondsBetween(r.time, timeOf(probes[k], cells[k]))
 				r.offsets = append(r.offsets, offset)
 			}
-			r.values[k] = c.number(c.canonical(probes[k], cells[k], offset))
+			r.values[k] = c.number(c.canonical(probes[k], cells[k], offset), cells[k])
 		}
 		if t.shop != nil {
 			r.shop = t.shop.values[r.values[t.shop.at]]
@@ -181,11 +184,12 @@ func (c *column) canonical(p *parse.Probe, text string, offset float64) string {
 	return schemas.WithoutPoint(schemas.Folded(text))
 }
 
-func (c *column) number(value string) int32 {
+func (c *column) number(value, cell string) int32 {
 	n, known := c.numbers[value]
 	if !known {
 		n, value = int32(len(c.values)), strings.Clone(value)
 		c.values, c.numbers[value] = append(c.values, value), n
+		c.spellings = append(c.spellings, strings.Clone(cell))
 	}
 	return n
 }

@@ -77,7 +77,9 @@ func openRowsFile(path string, labelled readers.CSV) (leakage.File, error) {
 }
 
 func printFindings(t *cli.Terminal, r *leakage.Report) {
-	if !r.Checked {
+	if r.Closed {
+		fmt.Fprintf(t.Err, "warning: target leakage: %s\n", r.Summary())
+	} else if !r.Checked {
 		fmt.Fprintf(t.Err, "note: target leakage: %s\n", r.Summary())
 	}
 	for _, note := range r.Notes() {

@@ -97,6 +97,30 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 	want(stdout, "no open rows to check; pass --open FILE")
 }
 
+func TestAnExcludedColumnGetsNoSecondWarning(t *testing.T) {
+	t.Chdir(t.TempDir())
+	text := "kg,refund,returned\n"
+	for i := range 300 {
+		text += fmt.Sprintf("%d,%s\n", i%37, [...]string{"0,no", "25,yes", ","}[i%3])
+	}
+	if err := os.WriteFile("a.csv", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, keep := range [][]string{nil, {"refund"}} {
+		c := &Command{Files: []string{"a.csv"}, Label: "returned"}
+		c.Keep = keep
+		var stderr strings.Builder
+		terminal := &cli.Terminal{Out: io.Discard, Err: &stderr}
+		shops, err := c.findShops(terminal)
+		if err == nil {
+			_, _, err = c.draft(terminal, shops, rowsfile.NewOutput("shops", "out", "", false))
+		}
+		if err != nil || strings.Contains(stderr.String(), "possible label leakage") != (keep != nil) {
+			t.Errorf("--keep %v: %v\n%s", keep, err, &stderr)
+		}
+	}
+}
+
 // Undelivered orders have the promised date, but often no date of dispatch. One shop spells the
 // promised date's name differently.
 func TestOnlyDatesThatOpenOrdersHaveBecomeInputs(t *testing.T) {

@@ -59,6 +59,9 @@ func printResult(w io.Writer, r *tryout.Result) error {
 	if err := table.Print(w, ""); err != nil {
 		return err
 	}
+	if note := r.ImprovedNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
 	if len(r.Models) > 1 {
 		fmt.Fprintf(w, "best model on the validation rows: %s\n", r.Best)
 	}
