@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/fedavg"
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
@@ -134,7 +135,8 @@ func (c *curious) ledgers() map[string]*ledger {
 		for _, payload := range h.plain {
 			p, err := fedavg.DecodePayload(payload)
 			c.must(err)
-			job.Review = review.LayoutOf(job.Schema, len(p.Scalars))
+			job.Review = review.LayoutOf(job.Schema, len(p.Scalars)-baseline.Len(job.Schema))
+			job.BaselineCounts = true
 		}
 		round := job.Since(h.began).Round(choirv1.RoundKind(o.RoundKind), o.Round, len(o.Candidates))
 		for name, payload := range h.plain {

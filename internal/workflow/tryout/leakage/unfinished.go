@@ -36,7 +36,8 @@ func (t *table) reviewCopies(r *Report) {
 	pairs, labels, withOutcome := t.copies(), map[int32]bool{}, 0
 	for labelled, open := range pairs {
 		label := labelled.values[t.label.at]
-		if labels[label] = true; label == open.values[t.label.at] {
+		labels[label] = true
+		if label == open.values[t.label.at] {
 			withOutcome++
 		}
 	}
@@ -88,7 +89,8 @@ func (t *table) labelTie(chosen func(*row) bool) (rate float64) {
 	all, own := make([]float64, len(t.label.values)), make([]float64, len(t.label.values))
 	rows := 0.0
 	for _, r := range t.labelled {
-		if all[r.values[t.label.at]]++; chosen(r) {
+		all[r.values[t.label.at]]++
+		if chosen(r) {
 			own[r.values[t.label.at]]++
 			rows++
 		}

@@ -60,7 +60,8 @@ func (e export) check(
 	header, rows := rows[0], rows[max(1, len(rows)-maxRows):]
 	order, ranks := make([]int, len(rows)), make([]string, len(rows))
 	for i, row := range rows {
-		if order[i] = i; e.by != "" {
+		order[i] = i
+		if e.by != "" {
 			ranks[i] = rank(row[slices.Index(header, e.by)])
 		}
 	}
