@@ -302,3 +302,35 @@ func TestWarningsOfAnUnchangedTableAreCachedButFollowTheClock(t *testing.T) {
 	r.erase("1")
 	r.wantWarning(r.s.RowWarnings(), "19 rows past the label delay")
 }
+
+func TestAnExportWithoutALabelStillCorrectsTheRow(t *testing.T) {
+	r := newReturns(t, "30d", keyedID)
+	r.export(40, "1@0=1 2@20=0 3@40=0")
+	r.now = r.day(60)
+	text := fmt.Sprintf("id,at,who,y\n1,%s,7,\n2,%s,8,\n3,%s,3,\n", r.day(0).Format(time.RFC3339),
+		r.day(20).Format(time.RFC3339), r.day(40).Format(time.RFC3339))
+	got, err := r.s.Import(t.Context(), strings.NewReader(text), Source{Name: "open.csv"})
+	if err != nil || got.Replaced != 2 || got.Unchanged != 1 {
+		t.Errorf("%+v, %v", got, err)
+	}
+	r.wantRows("1=1", "1=1", 2) // order 2's provisional label was not reported again
+	r.erase("7")
+	r.erase("8")
+	r.wantRows("", "", 1)
+}
+
+func TestAnExportMayCorrectTheTimesOfFeedback(t *testing.T) {
+	r := newReturns(t, "30d", keyedID)
+	r.now = r.day(5)
+	file := ""
+	for order := 1.; order <= 60; order++ {
+		rows := []schemas.Row{{order, math.NaN(), order, 1}}
+		_, err := r.s.AddOutcomes([]Outcome{{ID: fmt.Sprint(order), Rows: rows}}, false, r.now)
+		r.ok(err)
+		file += fmt.Sprintf("%v@3=1 ", order)
+	}
+	got, err := r.s.Import(t.Context(), r.file(file), Source{Name: "orders.csv"})
+	if err != nil || got.Replaced != 60 || len(got.Skipped.Warnings) > 0 {
+		t.Errorf("%+v, %v", got, err)
+	}
+}

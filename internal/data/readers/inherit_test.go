@@ -203,18 +203,20 @@ func TestGroupsWithoutTheirFirstLineAreSkipped(t *testing.T) {
 	const cut = "A,,,1,\nA,,,2,\nB,2026-03-01,5,3,x\nA,,7,4,\nC,,,5,\nB,,,6,"
 	for _, c := range []struct{ inherit, want, warning string }{
 		{"at total y", "3 6 ", "skipped 4 rows"},
-		{"total y", "3 5 6 ", "skipped 3 rows"}, // a later order may have no total
+		{"total y", "1 2 3 4 5 6 ", ""}, // an order may have neither
+		{"total y a b", "3 6 ", "skipped 4 rows"},
 		{"total", "1 2 3 4 5 6 ", ""},
 		{"y", "1 2 3 4 5 6 ", ""},
 	} {
 		s := datatest.SchemaOf(t, `{"name":"lines","unit":"line","label":"y","columns":[
 			{"name":"qty","kind":"numeric","max":9}, {"name":"order","kind":"key","group":true},
 			{"name":"at","kind":"time"}, {"name":"total","kind":"numeric","max":9},
+			{"name":"a","kind":"boolean"}, {"name":"b","kind":"boolean"},
 			{"name":"y","kind":"boolean","filled":true}]}`)
 		for name := range strings.FieldsSeq(c.inherit) {
 			s.Columns[schemas.ColumnIndex(s, name)].Inherit = true
 		}
-		csv := "order,at,total,qty,y\n" + cut
+		csv := "a,b,order,at,total,qty,y\n,," + strings.ReplaceAll(cut, "\n", "\n,,")
 		for _, text := range []string{csv, asJSONLines(csv), asWorkbook(t, csv)} {
 			got := ""
 			skipped, err := readers.Format("").Read(strings.NewReader(text), "f", s, readers.CSV{},

@@ -34,8 +34,7 @@ type inheritance struct {
 	sparse bool
 	// scoring is true in batch prediction, which needs a result for every line.
 	scoring  bool
-	started  bool // whether any group has been seen
-	headless int  // number of lines that were skipped with errHeadless
+	headless int // number of lines that were skipped with errHeadless
 }
 
 // newInheritance returns nil if none of the columns that are read inherits.
@@ -147,7 +146,6 @@ func (h *inheritance) startGroup(name string, cells []any, afterDamage bool) err
 	case allEmpty:
 		h.sparse = true
 	}
-	h.started = true
 	if err := h.firsts.add(name, first); err != nil || !anyEmpty {
 		return err
 	}
@@ -159,12 +157,13 @@ func (h *inheritance) startGroup(name string, cells []any, afterDamage bool) err
 }
 
 // expectsValues reports whether a new group's line without any inherited cell must be a later line.
-// Every order has a time. Other columns may be optional, so they count only if there are several,
-// and only at the start of the file, where an export is cut.
+// Every order has a time. A few other columns may all be optional, but many hardly are. The result
+// depends only on the schema, because in a private job one group must not affect another.
 func (h *inheritance) expectsValues() bool {
-	return slices.ContainsFunc(h.columns, func(k int) bool {
+	const many = 4
+	return h.declared() >= many || slices.ContainsFunc(h.columns, func(k int) bool {
 		c := &h.schema.Columns[k]
-		return c.Inherit && (c.Kind == schemas.Time || !h.started && !c.Filled && h.declared() > 1)
+		return c.Inherit && (c.Kind == schemas.Time || c.Required)
 	})
 }
 
@@ -173,8 +172,9 @@ func (h *inheritance) warnings(file string) []string {
 	if h == nil || h.headless == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s: skipped %s whose group lacks its first line, which holds the "+
-		"inherited values; export all lines with the same %s together", file,
+	return []string{fmt.Sprintf("%s: skipped %s whose group does not start with the line that "+
+		"holds the inherited values; export all lines with the same %s together, with that line first",
+		file,
 		format.Count(h.headless, "row"), h.schema.Columns[h.group].Name)}
 }
 

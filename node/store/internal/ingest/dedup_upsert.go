@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -236,17 +237,24 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 			}
 			u.setMatched(n)
 			absent, unlabelled := uint16(group[at][4]&^unlabelledBit), group[at][4]&unlabelledBit != 0
-			equal := u.hasher.hash(u.absent.without(absent, rows.Row(i)))[0] == group[at][3]
+			// An empty label never overwrites a stored one, which may come from feedback.
+			keepsLabel := unlabelled && u.report.Labelled(rows.Row(i))
+			stored := u.absent.without(absent, rows.Row(i))
+			if keepsLabel {
+				stored = slices.Clone(stored)
+				stored[u.tx.Schema().LabelPlace()] = math.NaN()
+			}
+			equal := u.hasher.hash(stored)[0] == group[at][3]
 			switch {
-			// A row without a label comes from an older export than a stored row that has one.
-			case u.onlyAdds, unlabelled && u.report.Labelled(rows.Row(i)):
+			case u.onlyAdds, keepsLabel && equal:
 				u.counts.unchanged++
 			case equal && !u.revives(rows, i):
 				u.counts.unchanged++
 				confirmed = u.report.Repeat(rows.Row(i), &rows.Meta[i], now) || confirmed
 			default:
 				u.counts.replaced++
-				u.pending = append(u.pending, replacement{place: place, i: i, n: n, absent: absent})
+				u.pending = append(u.pending,
+					replacement{place: place, i: i, n: n, absent: absent, keepsLabel: keepsLabel})
 			}
 		}
 	}
@@ -288,6 +296,8 @@ type replacement struct {
 	i, n   int
 	row    schemas.Row
 	absent uint16 // identifies the columns that the incoming row lacks; see absentSets
+	// keepsLabel is true if only the stored row has a label. The label is then not reported again.
+	keepsLabel bool
 }
 
 // full reports whether the rows of the pending replacements would use about 4 MiB or more.
@@ -314,18 +324,26 @@ func (u *upsert) replace(newKeys bool) error {
 		for ; err == nil && len(all) > 0 && all[0].place == place; all = all[1:] {
 			r := &all[0]
 			u.absent.fill(r.absent, r.row, rows.Row(r.i))
-			u.timeChanges.observe(r.n, rows.Row(r.i), r.row)
+			if r.keepsLabel {
+				r.row[label] = rows.Row(r.i)[label]
+			}
+			if !u.mayHaveFilledTimes(place) {
+				u.timeChanges.observe(r.n, rows.Row(r.i), r.row)
+			}
 			u.changed.replace(r.n, rows.Row(r.i), r.row)
 			u.corrections.observe(place, rows.Row(r.i), r.row)
 			if u.replaced != nil {
 				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}
 			m := &rows.Meta[r.i]
-			if newKeys {
+			switch {
+			case newKeys:
 				key, _ := table.RowKey(u.keys, r.row)
 				err = u.index.Note(key, place, m.FirstSeen)
 				u.report.Repeat(r.row, m, now)
-			} else {
+			case r.keepsLabel:
+				m.Waiting = m.Waiting || !u.report.Mature(r.row, m.Arrived)
+			default:
 				m.Arrived, m.Hidden = now, 0
 				u.report.Replace(rows.Row(r.i), r.row, m, label)
 			}
@@ -341,6 +359,17 @@ func (u *upsert) replace(newKeys bool) error {
 	clear(u.pending)
 	u.pending = u.pending[:0]
 	return nil
+}
+
+// mayHaveFilledTimes reports whether a block holds feedback under a label delay. Its times may be
+// those of the predictions, which an export rightly corrects.
+func (u *upsert) mayHaveFilledTimes(place uint64) bool {
+	if u.report == nil {
+		return false
+	}
+	id := u.tx.Block(place).ImportID
+	return slices.ContainsFunc(u.tx.Imports(),
+		func(r *engine.ImportRecord) bool { return r.Feedback && r.ID == id })
 }
 
 // appendNewRows appends the rows that the table does not have yet, and flushes the index.

@@ -68,7 +68,8 @@ func hasFileImport(st *engine.State) bool {
 }
 
 func isEmpty(st *engine.State) bool {
-	return !slices.ContainsFunc(engine.Parts(), func(p engine.Part) bool { return st.Count(p) > 0 })
+	return st.Waiting() == 0 &&
+		!slices.ContainsFunc(engine.Parts(), func(p engine.Part) bool { return st.Count(p) > 0 })
 }
 
 // zoneNotes returns notes for the user on how a file's time zone affected the table.

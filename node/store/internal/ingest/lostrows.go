@@ -116,7 +116,8 @@ func (b *batchWriter) addLost(ctx context.Context, tx *table.Tx) error {
 	}
 	had, lacks, err := findSurvivors(ctx, tx, each, len(b.rows), own,
 		func(_ schemas.Row, m *engine.Meta) bool {
-			return m.Arrived == b.firstStored || m.Arrived == b.firstStored-1
+			matches := func(at int64) bool { return at == b.firstStored || at == b.firstStored-1 }
+			return matches(m.Arrived) || matches(m.FirstSeen) // maturing moves m.Arrived
 		})
 	if err != nil || lacks == 0 {
 		return err
