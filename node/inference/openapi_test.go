@@ -18,6 +18,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/scoring"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 )
@@ -235,6 +237,9 @@ func checkOperation(t *testing.T, page *described, o operation, method, path str
 			c.body = nodetest.Request
 		case strings.HasSuffix(path, "/scores"):
 			c.body = fmt.Sprintf(`{"model":%q}`, s.models()["toy"].digest)
+		case strings.HasSuffix(path, "/skew"):
+			c.body = string(scoring.EncodeRequest(scoring.Request{Model: s.models()["toy"].digest},
+				[]schemas.Row{{30, 100, 1, 1}}))
 		case strings.HasSuffix(path, "/rows"):
 			c.body = nodetest.CSV(2)
 		case strings.HasSuffix(path, "/feedback"):

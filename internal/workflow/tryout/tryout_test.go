@@ -154,7 +154,8 @@ func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
 func TestALabelWithoutCauseBeatsNothing(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
-	r := run(t, parcels(t, 60, func(float64, int) float64 { return 3 }))
+	noise := rand.New(rand.NewPCG(3, 4))
+	r := run(t, parcels(t, 300, func(float64, int) float64 { return noise.NormFloat64() }))
 	err := r.WriteHTML(io.Discard)
 	if err != nil || !strings.HasPrefix(r.Verdict(), "No model is better than the baseline") {
 		t.Error(r.Verdict(), err)
