@@ -68,8 +68,8 @@ func tryPicture(t *testing.T) []byte {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	for _, args := range [][]string{
 		{"data", "generate", "orders", "--to", dir},
-		{"try", in("north.csv"), in("south.csv"), in("west.csv"), "--label", "returned", "--out",
-			in("chain")},
+		{"try", in("north.csv"), in("south.csv"), in("west.csv"), "--label", "returned", "--open",
+			in("open-orders.csv"), "--out", in("chain")},
 	} {
 		if _, errs, code := choir(t, args...); code != exitOK {
 			t.Fatalf("choir %v: exit %d\n%s", args, code, errs)
