@@ -350,6 +350,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		Label      string
 		Image      json.RawMessage
 		LabelDelay json.RawMessage
+		Baskets    json.RawMessage
 		Columns    []struct {
 			Kind            schemas.Kind
 			Of              string
@@ -367,7 +368,8 @@ func SchemaNeeds(schema []byte) uint32 {
 		return protocol.Oldest
 	}
 	version := max(protocol.RichInputs.NeededIf(s.Image != nil),
-		protocol.OrderExports.NeededIf(s.LabelDelay != nil))
+		protocol.OrderExports.NeededIf(s.LabelDelay != nil),
+		protocol.Baskets.NeededIf(s.Baskets != nil))
 	var inline, gathered bool
 	for _, c := range s.Columns {
 		rich := slices.Contains([]schemas.Kind{schemas.ID, schemas.Text, schemas.Sequence}, c.Kind)

@@ -200,6 +200,8 @@ const (
 	OrderExports Feature = V5
 	// LossNearChance chooses a job's best round by its loss while no AUC is clearly above 0.5.
 	LossNearChance Feature = V5
+	// Baskets adds the basket recommender, and the schema keys baskets, quantity and cancelled.
+	Baskets Feature = V5
 
 	// Evaluation
 	//

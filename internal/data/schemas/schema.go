@@ -144,6 +144,12 @@ type Column struct {
 	Group bool `json:"group,omitempty"`
 	// Inherit fills an empty cell with the value from the first row of its group in the same file.
 	Inherit bool `json:"inherit,omitempty"`
+	// Quantity marks the numeric column of a purchase log that holds the number of units. A row
+	// with a negative quantity cancels earlier units. The column is not a feature.
+	Quantity bool `json:"quantity,omitempty"`
+	// Cancelled marks a boolean column of a purchase log. A row in which it is true is not a
+	// purchase. The column is not a feature.
+	Cancelled bool `json:"cancelled,omitempty"`
 }
 
 // Schema describes the rows of one data set.
@@ -166,6 +172,9 @@ type Schema struct {
 	// LabelDelay is how long after a row's time its label is final, such as 30d. A label that was
 	// reported earlier is not used for training or evaluation. It requires a time column.
 	LabelDelay string `json:"labelDelay,omitempty"`
+	// Baskets marks a purchase log in which the rows of one group, or of one customer and time, have
+	// no order. Jobs then train the basket recommender by default.
+	Baskets bool `json:"baskets,omitempty"`
 
 	view  view   // set by WithInputs
 	files *files // set by WithoutKeys
@@ -240,7 +249,8 @@ func (s *Schema) Validate() error {
 	if err := s.checkSequences(); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
-	if err := cmp.Or(s.checkDerived(), s.checkGroup(), s.checkLabelDelay()); err != nil {
+	if err := cmp.Or(s.checkDerived(), s.checkGroup(), s.checkLabelDelay(),
+		s.checkBaskets()); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
 	if err := s.checkImage(); err != nil {
@@ -358,6 +368,8 @@ func (c *Column) checkFields() error {
 		{c.Zone != "", "zone", []Kind{Time}},
 		{c.OneOf != nil || c.Filled, "oneOf or filled", []Kind{Boolean}},
 		{c.Duration != "" || c.Since != "", "duration or since", []Kind{Numeric}},
+		{c.Quantity, "quantity", []Kind{Numeric}},
+		{c.Cancelled, "cancelled", []Kind{Boolean}},
 		{c.Part == "" && (c.Of != "" || c.By != ""), "of or by", []Kind{Sequence}},
 	} {
 		if f.set && !slices.Contains(f.belong, c.Kind) {
@@ -569,9 +581,11 @@ func (s *Schema) FeatureColumns() []Column {
 	return of
 }
 
-// Feature reports whether the column can be a model input. Time columns, owner columns and columns
-// of the kind `Key` cannot. It does not check whether the column is the label.
-func (c *Column) Feature() bool { return c.Kind != Time && !c.isIdentifier() }
+// Feature reports whether the column can be a model input. Time, owner, quantity and cancelled
+// columns and columns of the kind `Key` cannot. It does not check whether the column is the label.
+func (c *Column) Feature() bool {
+	return c.Kind != Time && !c.isIdentifier() && !c.Quantity && !c.Cancelled
+}
 
 // width returns the number of features that the column produces with the standard input encoding.
 func (c *Column) width() int {

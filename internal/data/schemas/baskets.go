@@ -1,0 +1,43 @@
+package schemas
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// PurchaseHistory returns the column that lists the labels of a customer's earlier rows. It returns
+// nil unless s describes a purchase log, which has such a column and a time column.
+func PurchaseHistory(s *Schema) *Column {
+	if s == nil || !slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Kind == Time }) {
+		return nil
+	}
+	for i := range s.Columns {
+		if c := &s.Columns[i]; c.gathered() && c.Of == s.Label {
+			return c
+		}
+	}
+	return nil
+}
+
+func (s *Schema) checkBaskets() error {
+	if s.Baskets && PurchaseHistory(s) == nil {
+		return errors.New("baskets requires a time column, and a sequence column with of set to the " +
+			"label and by set to the customer")
+	}
+	quantities := 0
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		if c.Quantity {
+			quantities++
+		}
+		switch {
+		case (c.Quantity || c.Cancelled) && !s.Baskets:
+			return columnError(i, fmt.Errorf("column %s: quantity and cancelled require baskets: true",
+				c.Name))
+		case quantities > 1:
+			return columnError(i, fmt.Errorf("column %s: only one column can set quantity", c.Name))
+		}
+	}
+	return nil
+}
