@@ -75,6 +75,8 @@ var layers = map[string][]string{
 	"model/predict":  {"model", "internal/predict/predictor", "internal/textencoder"},
 	"fedavg":         {"model"},
 
+	"internal/basket": {"internal/data", evalCore, "model/kernel", "model/codec"},
+
 	"internal/data": {"model/kernel", "model/codec"},
 	"internal/eval": {"model", "fedavg", "internal/job", "internal/predict/personal", "privacy",
 		"proto"},
@@ -265,7 +267,7 @@ func TestArrows(t *testing.T) {
 		hasModel := slices.Contains(allowed, "model") ||
 			under(layer, "model") && layer != "model/kernel"
 		if hasModel {
-			allowed = append(allowed, "internal/data")
+			allowed = append(allowed, "internal/data", "internal/basket")
 		}
 		if layer == "proto" {
 			allowed = []string{layer}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"choir.example/internal/telemetry/scrape"
+	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/blobs"
@@ -115,7 +116,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 		Name: n.id.Name, Key: n.id.Public(), Policy: n.cfg.rules(), Now: n.deps.Now,
 		Tables: n.tables, Examples: examples.NewPool(limits),
 		Rand: n.deps.Chance, Algorithm: n.deps.Algorithm, Host: n.env.host, Tensors: n.env.tensors,
-		EpochClock: n.env.epochClock, Consent: n.cfg.consent(),
+		EpochClock: n.env.epochClock, Consent: n.cfg.consent(), Personalise: n.cfg.Personalise,
 	}
 	n.trainer = w
 	n.openEncoders(w.Examples)
@@ -172,7 +173,8 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
 		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RecentPredictionBytes(),
 		RequestBytes: limits.RequestBytes(), Personal: n.personalAdjuster, Encode: n.encoders.EncodeRows,
-		TrainingSample: n.trainingSample})
+		TrainingSample: n.trainingSample,
+		Personalises:   func(m *model.Model) bool { return n.adapter.Allows(m) }})
 	if err != nil {
 		return err
 	}

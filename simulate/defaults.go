@@ -47,7 +47,7 @@ func (t *trial) applyDefaults() (err error) {
 		schema = t.data.Schema
 	}
 	if t.data != nil {
-		with := job.FromExperiment(x).Complete(job.Basis{Schema: t.data.Schema})
+		with := job.FromExperiment(x).Complete(job.Basis{Schema: t.data.Schema, Sequences: true})
 		if x.Personalise = with.Personalise; x.Personalise != nil {
 			err = with.CheckPersonalisable(t.data.Schema)
 		}
@@ -55,7 +55,7 @@ func (t *trial) applyDefaults() (err error) {
 	if err != nil {
 		return err
 	}
-	d := job.FromExperiment(x).Complete(job.Basis{Schema: schema})
+	d := job.FromExperiment(x).Complete(job.Basis{Schema: schema, Sequences: true})
 	if t.stop, err = d.StopEarly.Rule(); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/gate"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/model"
@@ -105,7 +106,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if t.tracksRunOutcomes() && spec.EveryMs > 0 {
 		rel.Time = c.TimeMs
 	}
-	if label := task.LabelKind(spec.Schema); label != schemas.Boolean {
+	if label := jobspec.TaskKind(spec); label != schemas.Boolean {
 		rel.Label = label
 	}
 	// A model with several outputs is treated as a multiclass classifier, as in jobspec.Task.

@@ -39,6 +39,9 @@ type Basis struct {
 	// updates. It applies only to tree models that use adaptive quantisation. Experiments leave it
 	// false.
 	Coarse bool
+	// Sequences, if true, keeps the basket recommender from being the default. Experiments set it,
+	// because their nodes hold feature vectors rather than purchase logs.
+	Sequences bool
 }
 
 func (b Basis) hasKey(key string) bool { return b.Lines[key] > 0 }
@@ -52,6 +55,7 @@ func (d Description) Complete(b Basis) Description {
 		// of layers to freeze cannot be applied. Ignore it for now.
 		d.Architecture.Frozen = nil
 	}
+	d.completeBaskets(b)
 	if d.Personalise == nil && d.personalisesByDefault(b) {
 		d.Personalise = new(true)
 	}

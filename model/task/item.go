@@ -220,7 +220,7 @@ func (t nextItemTask) Answer(_ model.Thresholds, outputs []float32) []Tensor {
 	n := len(outputs) / ids
 	items := Tensor{Name: "items", Width: width, Texts: make([]string, n*width)}
 	scores := Tensor{Name: "scores", Width: width, Numbers: make([]float64, n*width)}
-	scratch := make([]float32, ids)
+	scratch := make([]float32, min(ids, len(outputs)))
 	for i := range n {
 		row := outputs[i*ids : (i+1)*ids]
 		best := topK(row, width)

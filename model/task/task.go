@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/model"
@@ -89,7 +90,8 @@ func OfModel(m *model.Model) (Task, error) {
 		t.hasInterval = m.Network.HasWindow()
 		return t, nil
 	case nextItemTask:
-		t.repeats = m.Network.Repeats()
+		// A basket recommender's input lists the items to find others for, and never repeats them.
+		t.repeats = m.Network.Repeats() && !family.Part(m.Network.Family()).Baskets
 		return t, nil
 	}
 	return t, err
@@ -124,6 +126,9 @@ func LabelKind(schema []byte) schemas.Kind {
 // existing evaluation sums and compute metrics from them. For an unknown kind, it returns the task
 // for a boolean label.
 func ByKind(kind schemas.Kind) Task {
+	if kind == basket.Kind {
+		return basketTask{}
+	}
 	if k, ok := tasks[kind]; ok {
 		return k.sums
 	}

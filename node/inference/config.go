@@ -59,6 +59,9 @@ type Deps struct {
 	// Personal returns a function that converts a served release's outputs into those of its
 	// personal model. It returns nil if the release has no personal model. The field may be nil.
 	Personal func(release *model.Model) func(rows []schemas.Row, outputs []float32)
+	// Personalises reports whether a basket recommender may use the node's own popularity and the
+	// items that its release lacks. If the field is nil, it may not.
+	Personalises func(release *model.Model) bool
 	// TrainingSample returns some of the node's rows that a served release was trained on, for the
 	// check of training-serving skew. The field may be nil.
 	TrainingSample func(release *model.Model) []schemas.Row

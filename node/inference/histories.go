@@ -16,7 +16,8 @@ import (
 // table. A request to a recommender therefore only needs to identify the customer. Models other
 // than recommenders have a nil *histories.
 type histories struct {
-	schema *schemas.Schema
+	schema  *schemas.Schema
+	baskets *model.Model // the model if it is a basket recommender, and otherwise nil
 	// deps gives access to the node's table. The table is looked up every time it is needed,
 	// because it may be created or dropped at any time.
 	deps *Deps
@@ -28,11 +29,13 @@ type histories struct {
 	// histories instead of waiting for a reload.
 	allowStale atomic.Bool
 
-	mu       sync.Mutex        // guards the fields below
-	holdings *schemas.Holdings // the items that each customer has; nil until first loaded
-	table    *store.Store      // table that the cached items came from, or nil
-	revision uint64            // table revision that the cached items match
-	limit    int               // row limit that applied at the last load
+	mu sync.Mutex // guards the fields below
+	// Once the histories are loaded, a basket recommender has `purchases`, and any other `holdings`.
+	holdings  *schemas.Holdings
+	purchases *purchases
+	table     *store.Store // table that the cached items came from, or nil
+	revision  uint64       // table revision that the cached items match
+	limit     int          // row limit that applied at the last load
 }
 
 // tableLock keeps a table consistent with the customer histories that recommenders hold in memory.
@@ -76,6 +79,9 @@ func (s *Server) newHistories(m *model.Model) *histories {
 	s.recommenders.Store(int64(len(others) + 1))
 	h := &histories{schema: m.Schema, deps: &s.deps, lock: s.tableLockOf(m.Schema),
 		maxRows: s.HistoryRows}
+	if predictor.IsBaskets(m) {
+		h.baskets = m
+	}
 	for _, one := range append(others, h) {
 		// If the histories cannot be loaded, the next prediction request retries and reports the
 		// error.
@@ -96,9 +102,11 @@ func (s *Server) HistoryRows() int {
 // request needs to see its rows.
 func (h *histories) fresh() bool {
 	table, err := h.deps.table(h.schema)
+	local := h.usesLocalSales()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if err != nil || h.holdings == nil || h.table != table || h.limit != h.maxRows() {
+	if err != nil || !h.loaded() || h.table != table || h.limit != h.maxRows() ||
+		h.purchases.outdated(local) {
 		return false
 	}
 	if table == nil {
@@ -108,11 +116,13 @@ func (h *histories) fresh() bool {
 	return behind == 0 || behind == 1 && h.lock.writing.Load()
 }
 
+func (h *histories) loaded() bool { return h.holdings != nil || h.purchases != nil }
+
 // refresh reloads the customer histories if they are out of date. While Server.Forget is removing
 // rows, it keeps the old histories instead, so that requests are not blocked.
 func (h *histories) refresh() error {
 	h.mu.Lock()
-	usable := h.holdings != nil && h.allowStale.Load()
+	usable := h.loaded() && h.allowStale.Load()
 	h.mu.Unlock()
 	if usable {
 		return nil
@@ -138,6 +148,14 @@ func (h *histories) read() error {
 	table, err := h.deps.table(h.schema)
 	if table != nil {
 		revision = table.Revision()
+	}
+	var bought *purchases
+	switch {
+	case err != nil:
+	case h.baskets != nil:
+		holdings = nil
+		bought, err = loadPurchases(h.baskets, table, limit, h.usesLocalSales())
+	case table != nil:
 		holdings, err = table.NewestHoldings(h.schema, limit)
 	}
 	if err != nil {
@@ -145,7 +163,7 @@ func (h *histories) read() error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.holdings, h.table, h.revision, h.limit = holdings, table, revision, limit
+	h.holdings, h.purchases, h.table, h.revision, h.limit = holdings, bought, table, revision, limit
 	return nil
 }
 
@@ -164,11 +182,17 @@ func (h *histories) complete(
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i, row := range rows {
-		items, unknownOwner := h.holdings.Complete(row, float64(now.Unix()))
+		var items []int32
+		var unknownOwner bool
+		if h.purchases != nil {
+			unknownOwner = h.purchases.complete(row, float64(now.Unix()))
+		} else {
+			items, unknownOwner = h.holdings.Complete(row, float64(now.Unix()))
+		}
 		has = append(has, items)
 		if unknownOwner {
-			warnings.Add(h.holdings.Owner, i, "this node has no rows for this customer, or the model knows "+
-				"none of the items in those rows",
+			warnings.Add(schemas.PurchaseHistory(h.schema).By, i,
+				"this node has no rows for this customer, or the model knows none of the items in those rows",
 				"predicted without a history")
 		}
 	}
@@ -191,17 +215,23 @@ func (h *histories) applyStored(
 		return
 	}
 	h.revision++
-	if terms == nil {
+	if terms == nil || h.purchases != nil && schemas.PurchaseHistory(own) == nil {
 		return
+	}
+	add := func(row schemas.Row) { h.holdings.Add(terms.Convert(row)) }
+	remove := func(row schemas.Row) { h.holdings.Remove(terms.Convert(row)) }
+	if h.purchases != nil {
+		add = func(row schemas.Row) { h.purchases.add(own, row) }
+		remove = func(row schemas.Row) { h.purchases.Log.Remove(own, row) }
 	}
 	for _, row := range taken.Before {
 		if !hidden(row) {
-			h.holdings.Remove(terms.Convert(row))
+			remove(row)
 		}
 	}
 	for _, row := range taken.After {
 		if !hidden(row) {
-			h.holdings.Add(terms.Convert(row))
+			add(row)
 		}
 	}
 }

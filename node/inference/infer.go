@@ -28,7 +28,7 @@ type inferRequest struct {
 	//
 	//   - binary_data_output: whether to send the outputs as binary data
 	//   - k: the number of items to recommend
-	//   - exclude, candidates: which items may be recommended
+	//   - exclude, candidates, only_new: which items may be recommended
 	//   - answer: "shared" selects the federated model instead of the personal model
 	Parameters any `json:"parameters,omitempty"`
 
@@ -199,11 +199,15 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 		return nil, err
 	}
 	answer.prediction, answer.rows = p.id, n
-	q := req.question()
+	q, err := req.question()
+	if err != nil {
+		return nil, newRequestError(failedOutputs, err)
+	}
 	q.Features, q.Owned = x, space.ownedItems
 	if q.Adjust, err = s.personalAdjuster(answer, req, space.read); err != nil {
 		return nil, newRequestError(failedOutputs, err)
 	}
+	q.Ranker = m.histories.ranker(rows, m.histories.historyInput(in, space), !answer.personal)
 	if answer.outputs, err = m.outputs(q, chosen, &warnings, space); err != nil {
 		return nil, err
 	}

@@ -8,16 +8,23 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
+const onlyNewParameter = "only_new"
+
 // knownParameters lists the request parameters that do not cause a warning. The last two have no
 // effect, but MLServer clients send them with every request.
 var knownParameters = []string{"k", predictor.Exclude, predictor.Candidates, answerParameter,
-	"binary_data_output", "content_type", "headers"}
+	onlyNewParameter, "binary_data_output", "content_type", "headers"}
 
 // question converts a request's parameters to prediction options.
-func (r *inferRequest) question() predictor.Request {
-	return predictor.Request{Items: parameter(r.Parameters, "k"),
+func (r *inferRequest) question() (predictor.Request, error) {
+	value := parameter(r.Parameters, onlyNewParameter)
+	onlyNew, ok := value.(bool)
+	if !ok && value != nil {
+		return predictor.Request{}, fmt.Errorf("parameter %s: expected a boolean", onlyNewParameter)
+	}
+	return predictor.Request{Items: parameter(r.Parameters, "k"), OnlyNew: onlyNew,
 		Exclude:    parameter(r.Parameters, predictor.Exclude),
-		Candidates: parameter(r.Parameters, predictor.Candidates)}
+		Candidates: parameter(r.Parameters, predictor.Candidates)}, nil
 }
 
 // warnUnknownParameters adds a warning if the request has unknown parameters. An unknown parameter

@@ -35,6 +35,7 @@ func (s *Server) personalAdjuster(
 		return nil, fmt.Errorf("the parameter \"answer\" is %.40q; expected shared or personal",
 			fmt.Sprint(asked))
 	}
+	reply.personal = rows != nil && reply.release.histories.usesLocalSales()
 	if s.deps.Personal == nil || rows == nil {
 		return nil, nil
 	}

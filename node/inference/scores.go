@@ -44,6 +44,9 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 // for a few fixed rows. It therefore stays the same after a restart, but changes when the model is
 // retrained.
 func (s *Server) personalModel(m *release) (adjust func([]schemas.Row, []float32), id string) {
+	if m.histories.usesLocalSales() {
+		return nil, m.digest + "+local"
+	}
 	if s.deps.Personal == nil {
 		return nil, ""
 	}
@@ -126,6 +129,9 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 			return a, err
 		}
 		cut += n
+	}
+	scorer.Ranker = func(rows []schemas.Row) predictor.Ranker {
+		return m.histories.ranker(rows, nil, id == m.digest)
 	}
 	a, err = scorer.Score(q, rows, owned)
 	a.Cut = cut

@@ -70,8 +70,10 @@ func (rs *Rounds) baseline(
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil
 	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && (sameNetwork || native)
 	// Two recommenders cannot be compared if one recommends items that a customer already has and
-	// the other does not. They would be evaluated on different purchases.
-	if p.Network.Repeats() != m.Network.Repeats() {
+	// the other does not. They would be evaluated on different purchases. The same holds if only one
+	// of them predicts baskets.
+	if p.Network.Repeats() != m.Network.Repeats() ||
+		p.Declared.Family.Baskets != family.Part(m.Network.Family()).Baskets {
 		b.Comparable = false
 	}
 	if grown, err := m.CarryOver(p.Schema, p.Network); err == nil && grown != m {

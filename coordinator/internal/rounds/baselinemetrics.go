@@ -23,7 +23,7 @@ func (rs *Rounds) needsBaselineCounts(ctx context.Context, plan *choirv1.OpenRou
 		return false
 	}
 	p, err := rs.ParsedJob(j)
-	return err == nil && baseline.Len(p.Schema) > 0 &&
+	return err == nil && baseline.Len(p.Schema) > 0 && !p.Declared.Family.Baskets &&
 		rs.allSupport(ctx, s, j, plan, protocol.BaselineMetrics)
 }
 

@@ -41,3 +41,17 @@ func (s *Schema) checkBaskets() error {
 	}
 	return nil
 }
+
+// TimeLike converts a time in Unix seconds to the unit of another stored time.
+func TimeLike(stored, seconds float64) float64 {
+	_, unit := TimeOf(stored)
+	return unit.number(seconds)
+}
+
+// ListIn returns row k of a request's history input, in the form that Catalogue.Find reads.
+func ListIn(v *Values, k int) any {
+	if v.Mixed != nil && v.Mixed[k] != nil {
+		return v.Mixed[k]
+	}
+	return v.text(k)
+}

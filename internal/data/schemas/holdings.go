@@ -122,8 +122,7 @@ func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool)
 // seconds), converted to the rows' time unit. If the owner's last row is not older than that, the
 // result is just after that row's time. The new row is therefore always the owner's newest.
 func (h *Holdings) present(owner, now float64) float64 {
-	_, unit := TimeOf(h.latest)
-	now = unit.number(now)
+	now = TimeLike(h.latest, now)
 	if times := h.byOwner[owner].times; len(times) > 0 && times[len(times)-1] >= now {
 		return math.Nextafter(times[len(times)-1], math.MaxFloat64)
 	}

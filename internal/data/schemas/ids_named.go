@@ -140,11 +140,7 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 // names returns the string ids in row k, whose value is a list of ids or a single string. To
 // recognise ids that contain spaces, it looks them up in the id column `of`.
 func (v *Values) names(k int, of *Column) ([]string, error) {
-	var value any = v.text(k)
-	if v.Mixed != nil && v.Mixed[k] != nil {
-		value = v.Mixed[k]
-	}
-	return namesIn(value, func(text string) phrases {
+	return namesIn(ListIn(v, k), func(text string) phrases {
 		return of.phrases(func(name string) bool { return strings.Contains(text, name) })
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/basket"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
@@ -93,6 +94,14 @@ func IsQuery(spec *choirv1.JobSpec) bool { return len(spec.GetQuery()) > 0 }
 // checkParts returns an error if one of the job's settings needs a capability that the job's model
 // family, privacy protection or update encoding does not provide.
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
+	switch f := j.Declared.Family; {
+	case f.Baskets && len(spec.Validation) > 0:
+		return setting.Errorf("validation", " does not apply to %s, which nodes evaluate on their "+
+			"own purchases; remove it, or %s", f.Name, f.Instead)
+	case f.Baskets && (spec.Patience > 0 || ReleasesBest(spec)):
+		return setting.Errorf("stop_early", " and release: best do not apply to %s, which always takes "+
+			"two rounds; remove them", f.Name)
+	}
 	return capability.Check(append(j.Declared.Evaluated(spec),
 		familyOf(spec, j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
 		capability.Setting("imported", spec.Imported, capability.Trainer),
@@ -249,5 +258,14 @@ func Task(spec *choirv1.JobSpec) task.Task {
 	if spec.Examples != nil {
 		return task.ForClasses(int(min(spec.Examples.Outputs, 2)))
 	}
-	return task.ByKind(task.LabelKind(spec.Schema))
+	return task.ByKind(TaskKind(spec))
+}
+
+// TaskKind returns the kind of a job's label, or basket.Kind for a basket recommender.
+func TaskKind(spec *choirv1.JobSpec) schemas.Kind {
+	kind := task.LabelKind(spec.Schema)
+	if kind == schemas.ID && Declare(spec).Family.Baskets {
+		return basket.Kind
+	}
+	return kind
 }

@@ -12,27 +12,28 @@ const (
 	Candidates = "candidates"
 )
 
-// filter parses a request's lists of excluded and candidate items. An unknown item only causes a
+// FilterOf parses a request's lists of excluded and candidate items. An unknown item only causes a
 // warning, even if the model has the setting "unseen: refuse". A shop often has items that are
-// newer than its model, and the model cannot recommend them anyway.
-func (r *Release) filter(q Request, w *Warnings) (f task.Filter, err error) {
-	if f.Exclude, err = r.items(Exclude, q.Exclude, w); err != nil {
+// newer than its model, and the model cannot recommend them anyway. c is nil unless the model is a
+// recommender.
+func FilterOf(c *task.Catalogue, q Request, w *Warnings) (f task.Filter, err error) {
+	if f.Exclude, err = findItems(c, Exclude, q.Exclude, w); err != nil {
 		return f, err
 	}
-	f.Candidates, err = r.items(Candidates, q.Candidates, w)
+	f.Candidates, err = findItems(c, Candidates, q.Candidates, w)
 	return f, err
 }
 
-// items returns the ids of the items in list. It returns nil if list is nil.
-func (r *Release) items(parameter string, list any, w *Warnings) ([]int32, error) {
+// findItems returns the ids of the items in list. It returns nil if list is nil.
+func findItems(c *task.Catalogue, parameter string, list any, w *Warnings) ([]int32, error) {
 	if list == nil {
 		return nil, nil
 	}
-	if r.catalogue == nil {
+	if c == nil {
 		w.AddNote(fmt.Sprintf("parameter %s: ignored because the model is not a recommender", parameter))
 		return nil, nil
 	}
-	ids, unknown, err := r.catalogue.Find(list)
+	ids, unknown, err := c.Find(list)
 	if err != nil {
 		return nil, fmt.Errorf("parameter %s: %w", parameter, err)
 	}

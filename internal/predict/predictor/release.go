@@ -6,7 +6,6 @@
 package predictor
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -77,6 +76,10 @@ type Request struct {
 	// Adjust, if not nil, modifies the model's raw outputs before they are converted to a
 	// prediction. It does not affect the Reasons output, which explains the prediction.
 	Adjust func(outputs []float32)
+	// OnlyNew omits the items that the row's customer already has, even if the model allows repeats.
+	OnlyNew bool
+	// Ranker, if not nil, computes a recommender's outputs in place of the model alone.
+	Ranker Ranker
 }
 
 // EncodeItems converts item names to the form that Request.Exclude and Request.Candidates expect.
@@ -107,19 +110,20 @@ func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Ten
 			"send fewer rows",
 			Reasons, rows, maxReasons)
 	}
-	filter, unreadable := r.filter(q, w)
-	if err = cmp.Or(err, unreadable); err != nil {
+	if err != nil {
 		return nil, usererr.WithKind(err, ErrRequest)
 	}
-	*logits = slices.Grow((*logits)[:0], rows*width)[:rows*width]
+	var prediction []task.Tensor
 	p, failure := r.runner.begin(r)
-	p.Predict(q.Features, *logits)
-	if q.Adjust != nil {
-		q.Adjust(*logits)
+	if q.Ranker != nil {
+		prediction, err = q.Ranker.Rank(q, requested.Answer(m.Thresholds, nil)[0].Width, w)
+	} else {
+		*logits = slices.Grow((*logits)[:0], rows*width)[:rows*width]
+		prediction, err = r.answer(requested, p, q, w, *logits)
 	}
-	task.LeaveOut(*logits, task.RuledOut(r.task, q.Owned))
-	filter.Apply(*logits, width)
-	prediction := requested.Answer(m.Thresholds, *logits)
+	if err != nil {
+		return nil, usererr.WithKind(err, ErrRequest)
+	}
 	if q.Reasons {
 		prediction = append(prediction, task.ReasonsOfModel(p, m, q.Features))
 	}
@@ -127,6 +131,26 @@ func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Ten
 		return nil, err
 	}
 	return prediction, nil
+}
+
+// answer runs the model and converts its outputs to a prediction.
+func (r *Release) answer(
+	requested task.Task, p task.Predictor, q Request, w *Warnings, logits []float32,
+) ([]task.Tensor, error) {
+	filter, err := FilterOf(r.catalogue, q, w)
+	if err != nil {
+		return nil, err
+	}
+	p.Predict(q.Features, logits)
+	if q.Adjust != nil {
+		q.Adjust(logits)
+	}
+	if !q.OnlyNew {
+		q.Owned = task.RuledOut(r.task, q.Owned)
+	}
+	task.LeaveOut(logits, q.Owned)
+	filter.Apply(logits, r.model.Network.Outputs())
+	return requested.Answer(r.model.Thresholds, logits), nil
 }
 
 // Evaluate evaluates the release on the examples x with labels y, and returns the sums from which

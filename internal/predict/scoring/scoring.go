@@ -100,6 +100,7 @@ type Request struct {
 	Reasons    bool     `json:"reasons"`
 	Exclude    []string `json:"exclude"`
 	Candidates []string `json:"candidates"`
+	OnlyNew    bool     `json:"only_new,omitempty"`
 }
 
 // Predictions holds the results for one batch.
@@ -117,6 +118,8 @@ type Scorer struct {
 	Adjust  func(rows []schemas.Row, outputs []float32) // applies the personal model; may be nil
 	// called before each chunk of rows is predicted; may be nil
 	Pause func()
+	// Ranker returns predictor.Request.Ranker for a chunk of rows. It may be nil.
+	Ranker func(rows []schemas.Row) predictor.Ranker
 }
 
 // StepRows returns the number of rows that Score passes to the model at a time.
@@ -133,7 +136,7 @@ func StepRows(m *model.Model) int {
 func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predictions, err error) {
 	step, width := StepRows(s.Model), s.Model.Network.Inputs()
 	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)
-	one := predictor.Request{Items: q.Items, Reasons: q.Reasons,
+	one := predictor.Request{Items: q.Items, Reasons: q.Reasons, OnlyNew: q.OnlyNew,
 		Exclude: predictor.EncodeItems(q.Exclude), Candidates: predictor.EncodeItems(q.Candidates)}
 	for from := 0; from == 0 || from < len(rows); from += step {
 		if s.Pause != nil {
@@ -147,6 +150,9 @@ func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predict
 		}
 		if s.Adjust != nil {
 			one.Adjust = func(outputs []float32) { s.Adjust(part, outputs) }
+		}
+		if s.Ranker != nil {
+			one.Ranker = s.Ranker(part)
 		}
 		var notes predictor.Warnings
 		outputs, err := s.Release.Predict(one, &notes, &logits)

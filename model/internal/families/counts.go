@@ -71,7 +71,17 @@ const (
 	minProbability = 1e-30
 )
 
-func compileCounts(s nn.Spec) (*Compiled, error) {
+func compileSequenceCounts(s nn.Spec) (*Compiled, error) {
+	last := len(s.Layers) - 1
+	if items := s.Layers[last].Units - 1; items > MaxCountedItems {
+		return nil, s.LayerError(last, fmt.Errorf("there are %d items, but co-occurrence counts support "+
+			"at most %d; use recommend: neural", items, MaxCountedItems))
+	}
+	return compileCounts(s)
+}
+
+// compileCounts compiles a model with a table of neighbours, followed by any further tensors.
+func compileCounts(s nn.Spec, more ...flat.Tensor) (*Compiled, error) {
 	last := len(s.Layers) - 1
 	f, err := newCounts(s)
 	if err != nil {
@@ -94,6 +104,7 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 	table := []int{f.items, f.maxNeighbours}
 	f.tensors = flat.Layout{{Name: "weight", Shape: table, Table: true},
 		{Name: "neighbours", Shape: table}, {Name: "popularity", Shape: []int{f.items}}}
+	f.tensors = append(f.tensors, more...)
 	c.AddLast(s, []int{f.items}, int64(2*len(f.positionWeights)*f.maxNeighbours+4*f.items),
 		f.tensors...)
 	if size := c.Tensors.Size(); size > nn.MaxParameters {
@@ -114,10 +125,6 @@ func newCounts(s nn.Spec) (*counts, error) {
 	switch {
 	case len(s.Input) != 1:
 		return nil, fmt.Errorf("the input has shape %v; expected a single history", s.Input)
-	case l.Units > MaxCountedItems+1:
-		return nil, fmt.Errorf("there are %d items, but co-occurrence counts support at most %d; use "+
-			"recommend: neural",
-			l.Units-1, MaxCountedItems)
 	case !placed || s.Loss != "softmax":
 		return nil, errors.New("invalid counts model; check that: (1) a counts layer reads the input; " +
 			"(2) a mix-counts layer reads the input and the previous layer; (3) the loss is softmax")

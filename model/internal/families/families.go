@@ -39,8 +39,9 @@ type familyDef struct {
 // familyDefs lists each model family with the layer kind that selects it. An architecture that
 // contains none of these layer kinds is a neural network.
 var familyDefs = []familyDef{
-	{CountsKind, "units dim recency", countsPart, compileCounts},
-	{MixedKind, "units dim recency", mixedPart, compileCounts},
+	{CountsKind, "units dim recency", countsPart, compileSequenceCounts},
+	{MixedKind, "units dim recency", mixedPart, compileSequenceCounts},
+	{BasketsKind, "units dim", basketsPart, compileBaskets},
 	{TreesKind, "units trees depth bins rate leaf_rows rows columns", treesPart, compileTrees},
 	{ForestKind, "units trees rows dim groups activation", forestPart, compileForest},
 	{ExternalKind, "units dim", externalPart, compileExternal},

@@ -105,17 +105,20 @@ func (a *Adapter) entryOf(release *model.Model) *entry {
 	return e
 }
 
-// wants reports whether a release in use should get a personal model. If the node's rows are
-// privacy-protected, only the node owner can enable this; the job's setting is ignored.
+// wants reports whether a release in use should get a personal model.
 func (a *Adapter) wants(release *model.Model, version uint64) bool {
-	if !personal.SupportsModel(release) {
-		return false
-	}
+	return personal.SupportsModel(release) && a.Allows(release) &&
+		(a.Personalise != nil || a.Evaluator.Basis(release.Name).Release == version)
+}
+
+// Allows reports whether a release may be adapted to the node's rows. If these are
+// privacy-protected, only the node owner can allow it; the job's setting is ignored.
+func (a *Adapter) Allows(release *model.Model) bool {
 	if a.Personalise != nil {
 		return *a.Personalise
 	}
 	b := a.Evaluator.Basis(release.Name)
-	return b.Release == version && b.Personalise && !b.Private && !a.Protects
+	return b.Personalise && !b.Private && !a.Protects
 }
 
 // Suspend destroys all personal models, and prevents training until resume is called. Every erasure

@@ -85,19 +85,25 @@ func (w *Trainer) review(
 	if err != nil {
 		return e, err
 	}
-	e = updatecodec.EvaluationForProtocol(t.Protocol, s.Task, e)
+	r.add(t, ages, kept, loss.MinEffect())
+	return updatecodec.EvaluationForProtocol(t.Protocol, s.Task, e), nil
+}
+
+// add records the next model's losses: by age band, and for each row in the evaluation window.
+func (r *reviewer) add(
+	t *choirv1.Task, ages [review.Bands]eval.Sample, kept []float32, minEffect eval.MinEffect,
+) {
 	r.own.Ages = append(r.own.Ages, ages)
 	if len(r.own.Ages) < len(t.Reviewed) || !t.AgainstServed {
 		r.evalLosses = append(r.evalLosses, kept)
-		return e, nil
+		return
 	}
 	// The model that was just evaluated is the served model. Compare its loss on each row with that
 	// of every model evaluated before it. All models were given the same rows in the same order.
 	for _, losses := range r.evalLosses {
 		r.own.Gains = append(r.own.Gains, eval.Compare(kept, losses))
 	}
-	r.own.MinEffect = loss.MinEffect()
-	return e, nil
+	r.own.MinEffect = minEffect
 }
 
 // finishReview completes the node's concept drift statistics. It adds the row counts, and the

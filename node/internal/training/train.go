@@ -9,11 +9,13 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
+	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/predict/predictor"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -100,10 +102,16 @@ func (w *Trainer) prepareFromRows(
 	if err != nil {
 		return before, err
 	}
+	work.Global = m.Params
+	// A basket recommender is incomplete until its last round, so only that result is evaluated.
+	if predictor.IsBaskets(m) {
+		purchases, err := w.rows.Purchases(s.Schema)
+		work.Source = basket.Source{Log: purchases}
+		return before, cmp.Or(err, w.openRunner(t, s, m))
+	}
 	if err := w.rows.Train(m.Statistics, work, s.Counts(t.Key.Round)); err != nil {
 		return before, err
 	}
-	work.Global = m.Params
 	return w.evaluateModel(ctx, t, s, m)
 }
 
@@ -270,8 +278,13 @@ func (w *Trainer) evaluateCandidate(
 		return w.evaluateModel(ctx, t, s, m)
 	case m.Schema == nil:
 		return e, fmt.Errorf("model %x has no schema", id)
+	case predictor.IsBaskets(m) != s.Declared.Family.Baskets:
+		return e, fmt.Errorf("model %x does not have the job's prediction task", id)
 	case i == 0:
 		r.unit = m.Statistics
+	}
+	if predictor.IsBaskets(m) {
+		return w.evaluateBaskets(t, m, slices.Contains(t.Reviewed, uint32(i)), r)
 	}
 	if i < r.comparer.layout.Candidates() {
 		return w.compare(ctx, t, s, m, slices.Contains(t.Reviewed, uint32(i)), r)

@@ -48,6 +48,9 @@ type Trainer struct {
 	Consent Consent
 	Now     func() time.Time // the node's clock; if nil, the machine's clock is used
 
+	// Personalise is the node owner's setting, or nil to follow each job's.
+	Personalise *bool
+
 	Tables        *store.Tables
 	Examples      *examples.Pool
 	Ledger        *budget.Ledger

@@ -1,0 +1,66 @@
+package basket
+
+import (
+	"maps"
+	"math"
+	"slices"
+)
+
+const (
+	// firstDate is a Unix time in 1973. Smaller times are counters, such as day or order numbers.
+	firstDate = 1e8
+	// counterDays is the number of days that the whole range of a counter is assumed to span.
+	counterDays = 365
+	// maxGap limits, in days, how much a period without any sales ages earlier purchases. Otherwise
+	// one mistyped date, or the first sale after a closure, would outweigh all other rows.
+	maxGap = 7
+)
+
+// calendar measures the age of purchases. It depends only on the log's times, never on a clock.
+type calendar struct {
+	low, high float64         // the range of the times that are counters
+	ages      map[int]float64 // for each day with rows, the days until the newest row
+}
+
+func newCalendar(customers map[float64][]line) calendar {
+	c := calendar{low: math.Inf(1), high: math.Inf(-1), ages: map[int]float64{}}
+	for _, lines := range customers {
+		for _, n := range lines {
+			if n.time < firstDate {
+				c.low, c.high = min(c.low, n.time), max(c.high, n.time)
+			}
+		}
+	}
+	for _, lines := range customers {
+		for b := range basketsIn(lines) {
+			c.ages[c.day(b.time())] = 0
+		}
+	}
+	days := slices.Sorted(maps.Keys(c.ages))
+	for i := len(days) - 2; i >= 0; i-- {
+		c.ages[days[i]] = c.ages[days[i+1]] + float64(min(days[i+1]-days[i], maxGap))
+	}
+	return c
+}
+
+func (c *calendar) day(time float64) int {
+	switch {
+	case time >= firstDate:
+		return int(time / (24 * 3600))
+	case c.high > c.low:
+		return int((time - c.low) / (c.high - c.low) * counterDays)
+	}
+	return 0
+}
+
+// covers reports whether a new purchase at the given time leaves all ages unchanged.
+func (c *calendar) covers(time float64) bool {
+	_, known := c.ages[c.day(time)]
+	return known && (time >= firstDate || time >= c.low && time <= c.high)
+}
+
+// age returns the days between a basket of the log and the newest one.
+func (c *calendar) age(time float64) float64 { return c.ages[c.day(time)] }
+
+// decay returns the weight of a purchase of the given age. It is never 0.
+func decay(age, halfLife float64) float64 { return math.Exp2(-min(age/halfLife, 900)) }

@@ -1,0 +1,173 @@
+package basket
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+)
+
+const (
+	// MaxCount is the largest number in a node's vector. No number is negative.
+	MaxCount = 1<<23 - 1
+	// maxCustomerItems limits the items of one customer that are counted, to the newest. It bounds
+	// the work, and the influence of a shared account such as "walk-in".
+	maxCustomerItems = 500
+	// popularityUnit is the count of one new purchase in the federated popularity.
+	popularityUnit = 16
+	// maxRarePairs is the maximum number of pairs that a node proposes for one rare item.
+	maxRarePairs = 16
+)
+
+// CountsLen returns the length of a node's vector; see sections.
+func CountsLen(ids int) int { return 2*ids + triangle(min(ids, maxFrequent)) + sketchLen(ids) }
+
+// sections divides a vector into each item's customers, each item's recent purchases, the customers
+// of each pair of frequent items as a lower triangle, and a sketch of other pairs.
+func sections[T any](v []T, ids int) (customers, recent, frequent, rare []T) {
+	end := len(v) - sketchLen(ids)
+	return v[:ids], v[ids : 2*ids], v[2*ids : end], v[end:]
+}
+
+func triangle(n int) int { return n * (n + 1) / 2 }
+
+// Count returns the node's vector for a round. The previous round's model m says which items are
+// frequent, so the first round counts no pairs.
+func (l *Log) Count(m Model) []int32 {
+	vector, cutoff := make([]int32, CountsLen(m.ids())), l.cutoff()
+	customers, recent, frequent, rare := sections(vector, m.ids())
+	sets := l.itemSets(cutoff)
+	for _, items := range sets {
+		for _, item := range items {
+			customers[item] = min(customers[item]+1, MaxCount)
+		}
+	}
+	l.countPopularity(recent, cutoff)
+	m.countPairs(frequent, rare, sets)
+	return vector
+}
+
+func (l *Log) countPopularity(counts []int32, cutoff float64) {
+	recent, newest := make([]float64, len(counts)), 0.0
+	for _, b := range l.baskets {
+		weight := decay(l.calendar.age(b.time()), sharedHalfLife)
+		for _, n := range b.lines[b.from:] {
+			if l.trainsOn(n, cutoff) {
+				recent[n.item], newest = recent[n.item]+weight, max(newest, weight)
+			}
+		}
+	}
+	for item, weight := range recent {
+		counts[item] = int32(min(math.Round(popularityUnit*weight*inverse(newest)), MaxCount))
+	}
+}
+
+func (l *Log) trainsOn(n line, cutoff float64) bool {
+	return n.bought && n.use == Train && n.time < cutoff && n.item < l.Items.released
+}
+
+// itemSets returns the distinct items that each customer contributes to the counts.
+func (l *Log) itemSets(cutoff float64) (sets [][]int32) {
+	seenBy, items := make([]int, l.Items.released), []int32(nil)
+	for _, customer := range slices.Sorted(maps.Keys(l.customers)) {
+		items = items[:0]
+		for _, n := range slices.Backward(l.customers[customer]) {
+			if len(items) < maxCustomerItems && l.trainsOn(n, cutoff) && seenBy[n.item] <= len(sets) {
+				items, seenBy[n.item] = append(items, n.item), len(sets)+1
+			}
+		}
+		sets = append(sets, slices.Clone(items))
+	}
+	return sets
+}
+
+func (m Model) countPairs(frequent []int32, rare sketch, sets [][]int32) {
+	rank := slices.Repeat([]int{-1}, m.ids())
+	for i, item := range m.frequent() {
+		rank[item] = i
+	}
+	var ranks []int
+	for _, items := range sets {
+		ranks = ranks[:0]
+		for _, item := range items {
+			if rank[item] >= 0 {
+				ranks = append(ranks, rank[item])
+			}
+		}
+		slices.Sort(ranks)
+		for i, a := range ranks {
+			row := frequent[triangle(a):]
+			for _, b := range ranks[:i+1] {
+				row[b] = min(row[b]+1, MaxCount)
+			}
+		}
+	}
+	for _, p := range m.rarePairs(sets, rank, rare.capacity()) {
+		rare.add(p.pair)
+	}
+}
+
+// scoredPair is a pair with the number of standard deviations by which its count exceeds chance.
+type scoredPair struct {
+	pair
+	score float32
+}
+
+func strongerFirst(p, q scoredPair) int {
+	return cmp.Or(cmp.Compare(q.score, p.score), cmp.Compare(p.key(), q.key()))
+}
+
+// rarePairs returns a node's strongest pairs that include a rare item, which has rank -1. The node
+// gets the share of the sketch's capacity that it has of all purchases, so the sum of all sketches
+// can be decoded.
+func (m Model) rarePairs(sets [][]int32, rank []int, capacity int) (pairs []scoredPair) {
+	buyers, own, all := make([][]int32, m.ids()), 0.0, 0.0
+	for customer, items := range sets {
+		for _, item := range items {
+			if m.customers[item] > 0 {
+				buyers[item], own = append(buyers[item], int32(customer)), own+1
+			}
+		}
+	}
+	for _, n := range m.customers {
+		all += float64(n)
+	}
+	counts, best := make([]int32, m.ids()), ranking{}
+	var others []int32
+	for a := range int32(m.ids()) {
+		if rank[a] >= 0 {
+			continue
+		}
+		total := 0.0
+		others = others[:0]
+		for _, customer := range buyers[a] {
+			for _, b := range sets[customer] {
+				if b == a || m.customers[b] <= 0 {
+					continue
+				}
+				if counts[b] == 0 {
+					others = append(others, b)
+				}
+				counts[b], total = counts[b]+1, total+1
+			}
+		}
+		best.reset(maxRarePairs)
+		for _, b := range others {
+			expected := total * float64(m.customers[b]) / all
+			best.offer(b, float32((float64(counts[b])-expected)/math.Sqrt(expected+1)))
+		}
+		for i, b := range best.items {
+			pairs = append(pairs, scoredPair{pair{min(a, b), max(a, b), counts[b]}, best.scores[i]})
+		}
+		for _, b := range others {
+			counts[b] = 0
+		}
+	}
+	// Two rare items may both have proposed their pair.
+	slices.SortFunc(pairs, func(p, q scoredPair) int {
+		return cmp.Or(cmp.Compare(p.key(), q.key()), strongerFirst(p, q))
+	})
+	pairs = slices.CompactFunc(pairs, func(p, q scoredPair) bool { return p.pair == q.pair })
+	slices.SortFunc(pairs, strongerFirst)
+	return pairs[:min(len(pairs), int(float64(capacity)*min(own*inverse(all), 1)))]
+}

@@ -1,0 +1,175 @@
+package basket
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+const (
+	// TopK is the number of recommendations that the metrics cover.
+	TopK = 10
+	// ShortHistory is the largest number of earlier baskets that counts as a short history.
+	ShortHistory = 2
+)
+
+// The baselines rank by the node's recent popularity, and by the customer's own purchases. Each
+// fills its list from the next signal.
+var (
+	popularWeights  = Weights{Local: 1, Shared: 1e-6}
+	buyAgainWeights = Weights{Own: 1e4, Local: 1, Shared: 1e-6}
+)
+
+// Outcome holds the NDCG@10 of the predictions for one basket. They used only earlier purchases.
+type Outcome struct {
+	Customer                  float64
+	Served, Popular, BuyAgain float64
+	// HasNew is true if the basket has items that are new to the customer. ServedNew and PopularNew
+	// are measured on those, with the customer's earlier items excluded.
+	HasNew                bool
+	ServedNew, PopularNew float64
+	Short                 bool // the customer had at most ShortHistory baskets
+}
+
+// Loss combines the results on all items and on new items. It is between 0 and 1.
+func (o Outcome) Loss() float64 { return 1 - (o.Served+o.ServedNew)/2 }
+
+// Validate evaluates the model on the log's held-out baskets, oldest first. The weights for each
+// basket are chosen on the baskets of other customers.
+func (r *Recommender) Validate() (outcomes []Outcome) {
+	baskets := r.heldOut()
+	folds := r.compare(baskets)
+	var weights [foldCount]Weights
+	for i := range weights {
+		weights[i] = r.choose(folds[:], i)
+	}
+	r.replay(baskets, func(customer float64, t *target) {
+		outcomes = append(outcomes, r.measure(customer, t, weights[foldOf(customer)]))
+	})
+	return outcomes
+}
+
+// Test evaluates the current weights on the baskets that consist of Test rows, oldest first. If
+// there are more than `limit`, it takes an evenly spaced sample.
+func (r *Recommender) Test(limit int) (outcomes []Outcome) {
+	baskets := selection{func(b basket) bool { return b.use == Test }, limit}
+	r.replay(baskets, func(customer float64, t *target) {
+		outcomes = append(outcomes, r.measure(customer, t, r.weights))
+	})
+	return outcomes
+}
+
+func (r *Recommender) measure(customer float64, t *target, w Weights) Outcome {
+	s := &r.signals
+	score := func(w Weights, local bool) (onAll, onNew float64) {
+		s.mix(w.allowing(local), local)
+		onAll = t.ndcg(s.top(TopK), t.all)
+		s.exclude(s.owned)
+		onNew = t.ndcg(s.top(TopK), t.new)
+		if !r.Repeats {
+			onAll = onNew
+		}
+		return onAll, onNew
+	}
+	o := Outcome{Customer: customer, HasNew: t.new > 0, Short: s.baskets <= ShortHistory}
+	o.Served, o.ServedNew = score(w, r.Local)
+	o.Popular, o.PopularNew = score(popularWeights, true)
+	o.BuyAgain, _ = score(buyAgainWeights, true)
+	return o
+}
+
+// selection describes the baskets to evaluate.
+type selection struct {
+	has   func(basket) bool
+	limit int
+}
+
+func (r *Recommender) heldOut() selection {
+	cutoff := r.Log.cutoff()
+	return selection{func(b basket) bool { return b.use != Test && b.time() >= cutoff }, maxHeldOut}
+}
+
+// replay calls `each` for the selected baskets in time order. During a call, r.signals holds what
+// was known before the basket. Without Options.Repeats, it skips baskets that have no new item.
+func (r *Recommender) replay(baskets selection, each func(customer float64, t *target)) {
+	l, start, selected := r.Log, math.Inf(1), 0
+	for _, b := range l.baskets {
+		if baskets.has(b) {
+			start, selected = min(start, b.time()), selected+1
+		}
+	}
+	type event struct {
+		customer float64
+		basket
+	}
+	var events []event
+	recent := &popularity{}
+	recent.grow(l.Items.Len())
+	for customer, b := range l.baskets {
+		if b.time() < start {
+			recent.add(b, &l.calendar, 1)
+		} else {
+			events = append(events, event{customer, b})
+		}
+	}
+	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.time(), b.time()) })
+	r.signals.recent = recent
+	t, counted, credit := &target{has: make([]bool, l.Items.Len())}, 0, 0
+	for _, e := range events {
+		if baskets.has(e.basket) {
+			credit += min(baskets.limit, selected)
+		}
+		if credit < selected {
+			continue
+		}
+		credit -= selected
+		for ; events[counted].time() < e.time(); counted++ {
+			recent.add(events[counted].basket, &l.calendar, 1)
+		}
+		if r.Pause != nil {
+			r.Pause()
+		}
+		r.signals.setHistory(e.history(), &l.calendar)
+		t.set(e.basket, r.signals.own, r.Repeats)
+		if t.all > 0 {
+			each(e.customer, t)
+		}
+	}
+}
+
+// target is a basket to be predicted.
+type target struct {
+	has      []bool // by item
+	all, new int    // the number of its items, and of those that are new to the customer
+}
+
+func (t *target) set(b basket, own []float32, repeats bool) {
+	clear(t.has)
+	t.all, t.new = 0, 0
+	for item := range b.items {
+		if own[item] == 0 {
+			t.new++
+		}
+		if own[item] == 0 || repeats {
+			t.has[item], t.all = true, t.all+1
+		}
+	}
+}
+
+// discounts holds 1/log2(1+rank), for ranks from 1.
+var discounts = [TopK]float64{1, .630930, .5, .430677, .386853, .356207, .333333, .315465, .301030,
+	.289065}
+
+// ndcg returns the NDCG of a list that could have found the given number of the target's items.
+func (t *target) ndcg(list []int32, relevant int) float64 {
+	var gain, ideal float64
+	for rank, item := range list {
+		if t.has[item] {
+			gain += discounts[rank]
+		}
+	}
+	for _, discount := range discounts[:min(relevant, TopK)] {
+		ideal += discount
+	}
+	return gain * inverse(ideal)
+}

@@ -1,0 +1,128 @@
+package basket
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Use says what a row may be used for. Every row is part of its customer's history.
+type Use uint8
+
+const (
+	// Train rows are counted, unless they are held out as the newest.
+	Train Use = iota
+	// Validate rows are never counted, but may be among the held-out baskets.
+	Validate
+	// Test rows are neither counted nor used to choose weights. Recommender.Test evaluates them.
+	Test
+)
+
+// line is one row of a customer.
+type line struct {
+	time     float64 // Unix seconds, or the value of a counter such as an order number
+	item     int32
+	order    uint32 // hash of the order, or 0; only compared within one customer
+	quantity float32
+	use      Use
+	// cancelled also voids the other lines of the order and item, which an earlier export had as paid.
+	cancelled bool
+	// bought is true for one line of each item that a basket has after cancellations.
+	bought bool
+}
+
+// layout locates the values of a line in the rows of one schema. An absent column has offset -1.
+type layout struct {
+	schema                                *schemas.Schema
+	label                                 *schemas.Column
+	customer, time, item, order, quantity int
+	cancelled                             []int
+}
+
+func layoutOf(s *schemas.Schema) layout {
+	f := layout{schema: s, label: s.LabelColumn(), item: s.LabelPlace(), order: -1, quantity: -1}
+	customer := schemas.PurchaseHistory(s).By
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		switch at, _ := s.Place(c.Name); {
+		case c.Name == customer:
+			f.customer = at
+		case c.Kind == schemas.Time:
+			f.time = at
+		case c.Group:
+			f.order = at
+		case c.Quantity:
+			f.quantity = at
+		case c.Cancelled:
+			f.cancelled = append(f.cancelled, at)
+		}
+	}
+	return f
+}
+
+// read converts a row to a line. It returns false if the row is incomplete.
+func (f *layout) read(row schemas.Row, items *Items) (line, bool) {
+	n := line{time: row[f.time], quantity: 1}
+	if f.quantity >= 0 && !math.IsNaN(row[f.quantity]) {
+		n.quantity = float32(row[f.quantity])
+	}
+	// A negative row cancels an earlier one, whatever its own status is.
+	n.cancelled = n.quantity >= 0 &&
+		slices.ContainsFunc(f.cancelled, func(at int) bool { return row[at] == 1 })
+	if math.IsNaN(row[f.customer] + row[f.item] + n.time) {
+		return n, false
+	}
+	if seconds := float64(schemas.StoredTime(n.time).Unix()); seconds >= firstDate {
+		n.time = seconds
+	}
+	if f.order >= 0 && !math.IsNaN(row[f.order]) {
+		n.order = uint32(uint64(row[f.order])) | 1
+	}
+	n.item = items.add(nameIn(f.label, int32(row[f.item])))
+	return n, true
+}
+
+// formBaskets sorts a customer's lines into baskets, oldest first, and sets line.bought. Afterwards
+// a basket is a run of lines with the same time.
+func formBaskets(lines []line) {
+	// An order's lines may have been scanned at different times. Give them all the first one.
+	slices.SortFunc(lines, func(a, b line) int {
+		return cmp.Or(cmp.Compare(a.order, b.order), cmp.Compare(a.time, b.time))
+	})
+	for i := 1; i < len(lines); i++ {
+		if lines[i].order != 0 && lines[i].order == lines[i-1].order {
+			lines[i].time = lines[i-1].time
+		}
+	}
+	slices.SortFunc(lines, func(a, b line) int {
+		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.item, b.item),
+			cmp.Compare(a.use, b.use), cmp.Compare(a.quantity, b.quantity))
+	})
+	voided := map[[2]uint32]bool{}
+	for _, n := range lines {
+		if n.cancelled && n.order != 0 {
+			voided[[2]uint32{n.order, uint32(n.item)}] = true
+		}
+	}
+	// Walk backwards, so that returned units cancel the latest purchases of their item.
+	returned, units := map[int32]float32{}, float32(0)
+	for i := len(lines) - 1; i >= 0; i-- {
+		n := &lines[i]
+		n.bought = false
+		if !n.cancelled && !voided[[2]uint32{n.order, uint32(n.item)}] {
+			units += n.quantity
+		}
+		if i > 0 && lines[i-1].time == n.time && lines[i-1].item == n.item {
+			continue
+		}
+		units -= returned[n.item]
+		if units < 0 {
+			returned[n.item] = -units
+		} else {
+			delete(returned, n.item)
+		}
+		n.bought, units = units > 0, 0
+	}
+}

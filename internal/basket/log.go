@@ -1,0 +1,173 @@
+package basket
+
+import (
+	"iter"
+	"maps"
+	"math"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Log indexes a node's purchases by customer. It is derived from rows, lives only in memory, and is
+// not safe for concurrent use.
+type Log struct {
+	Items *Items
+
+	layout    layout
+	customers map[float64][]line
+	lines     int
+	// changed holds the customers whose lines have changed since the last call of settle. Their
+	// purchases are not in `recent`.
+	changed  map[float64]bool
+	calendar calendar
+	recent   popularity
+}
+
+// NewLog returns an empty log for the model with the given schema.
+func NewLog(model *schemas.Schema) *Log {
+	return &Log{Items: newItems(model.LabelColumn()), customers: map[float64][]line{},
+		changed: map[float64]bool{}}
+}
+
+// Len returns the number of rows in the log.
+func (l *Log) Len() int { return l.lines }
+
+// Add adds a row of the schema s, which must describe a purchase log (see schemas.PurchaseHistory).
+// Items are matched by name, so s may list other items than the model's schema.
+func (l *Log) Add(s *schemas.Schema, row schemas.Row, use Use) {
+	if customer, n, ok := l.edit(s, row); ok {
+		n.use = use
+		lines := l.customers[customer]
+		if len(lines) == cap(lines) { // append would double the capacity
+			lines = append(make([]line, 0, len(lines)+len(lines)/4+2), lines...)
+		}
+		l.customers[customer] = append(lines, n)
+		l.lines++
+	}
+}
+
+// Remove undoes an earlier Add of the row.
+func (l *Log) Remove(s *schemas.Schema, row schemas.Row) {
+	customer, n, ok := l.edit(s, row)
+	at := slices.IndexFunc(l.customers[customer], func(o line) bool {
+		return o.item == n.item && o.order == n.order && o.quantity == n.quantity &&
+			o.cancelled == n.cancelled && (o.order != 0 || o.time == n.time)
+	})
+	if ok && at >= 0 {
+		l.customers[customer] = slices.Delete(l.customers[customer], at, at+1)
+		l.lines--
+	}
+}
+
+// edit reads a row, and marks its customer as changed.
+func (l *Log) edit(s *schemas.Schema, row schemas.Row) (customer float64, n line, ok bool) {
+	if l.layout.schema != s {
+		l.layout = layoutOf(s)
+	}
+	customer = row[l.layout.customer]
+	n, ok = l.layout.read(row, l.Items)
+	if ok && !l.changed[customer] {
+		l.changed[customer] = true
+		l.countRecent(customer, -1)
+	}
+	return customer, n, ok
+}
+
+// settle brings the baskets and the popularity up to date. Only the first purchase of a day takes a
+// pass over all customers.
+func (l *Log) settle() {
+	l.recent.grow(l.Items.Len())
+	if len(l.changed) == 0 {
+		return
+	}
+	stale, sameDays := maps.Keys(l.changed), true
+	for customer := range stale {
+		formBaskets(l.customers[customer])
+		for b := range basketsIn(l.customers[customer]) {
+			sameDays = sameDays && l.calendar.covers(b.time())
+		}
+	}
+	if !sameDays {
+		l.calendar, l.recent, stale = newCalendar(l.customers), popularity{}, maps.Keys(l.customers)
+		l.recent.grow(l.Items.Len())
+	}
+	for _, customer := range slices.Sorted(stale) {
+		l.countRecent(customer, 1)
+	}
+	l.changed = map[float64]bool{}
+}
+
+func (l *Log) countRecent(customer float64, sign int32) {
+	for b := range basketsIn(l.customers[customer]) {
+		l.recent.add(b, &l.calendar, sign)
+	}
+}
+
+// basket is one basket and the lines that precede it.
+type basket struct {
+	lines []line // the customer's lines up to the end of the basket
+	from  int32  // index of the basket's first line
+	use   Use    // the lowest use of its purchases
+}
+
+func (b basket) time() float64   { return b.lines[b.from].time }
+func (b basket) history() []line { return b.lines[:b.from] }
+
+func (b basket) items(yield func(int32) bool) {
+	for _, n := range b.lines[b.from:] {
+		if n.bought && !yield(n.item) {
+			return
+		}
+	}
+}
+
+// basketsIn yields the baskets in a customer's lines that have a purchase, oldest first.
+func basketsIn(lines []line) iter.Seq[basket] {
+	return func(yield func(basket) bool) {
+		for from, to := 0, 0; from < len(lines); from = to {
+			use, bought := Test, false
+			for ; to < len(lines) && lines[to].time == lines[from].time; to++ {
+				if lines[to].bought {
+					use, bought = min(use, lines[to].use), true
+				}
+			}
+			if bought && !yield(basket{lines[:to], int32(from), use}) {
+				return
+			}
+		}
+	}
+}
+
+// baskets yields all baskets with their customers, in a fixed order.
+func (l *Log) baskets(yield func(float64, basket) bool) {
+	l.settle()
+	for _, customer := range slices.Sorted(maps.Keys(l.customers)) {
+		for b := range basketsIn(l.customers[customer]) {
+			if !yield(customer, b) {
+				return
+			}
+		}
+	}
+}
+
+// A log holds out the newest tenth of its baskets, up to maxHeldOut.
+const heldOutShare, maxHeldOut = 10, 1000
+
+// cutoff returns the time from which baskets are held out, or +Inf if there are too few. Baskets
+// with the same time stay together, and the oldest are never held out.
+func (l *Log) cutoff() float64 {
+	var times []float64
+	for _, b := range l.baskets {
+		if b.use != Test {
+			times = append(times, b.time())
+		}
+	}
+	slices.Sort(times)
+	for _, time := range times[len(times)-min(len(times)/heldOutShare, maxHeldOut):] {
+		if time > times[0] {
+			return time
+		}
+	}
+	return math.Inf(1)
+}

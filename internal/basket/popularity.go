@@ -1,0 +1,28 @@
+package basket
+
+// Half-lives of a purchase in days: in its customer's history, in its node's popularity, and in the
+// federated popularity. The last two differ, so that the mixture's weights can follow a trend or
+// average out noise.
+const ownHalfLife, localHalfLife, sharedHalfLife = 90, 14, 60
+
+// popularity counts a node's recent baskets of each item.
+type popularity struct {
+	weights []float64 // by item; each basket counts by its age
+	baskets []int32   // by item; without decay
+	total   float64   // sum of weights
+}
+
+func (p *popularity) grow(items int) {
+	p.weights = append(p.weights, make([]float64, items-len(p.weights))...)
+	p.baskets = append(p.baskets, make([]int32, items-len(p.baskets))...)
+}
+
+// add adds a basket if sign is 1, and removes it if sign is -1.
+func (p *popularity) add(b basket, c *calendar, sign int32) {
+	weight := float64(sign) * decay(c.age(b.time()), localHalfLife)
+	for item := range b.items {
+		p.baskets[item] += sign
+		p.weights[item] = max(p.weights[item]+weight, 0)
+		p.total += weight
+	}
+}

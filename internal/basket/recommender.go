@@ -1,0 +1,105 @@
+package basket
+
+import "slices"
+
+// Options holds the settings of a Recommender that do not depend on data.
+type Options struct {
+	// Local allows the node's own popularity, and items that the model lacks. Both tell whoever may
+	// request predictions about other customers' purchases.
+	Local bool
+	// Repeats allows items that the customer has bought before.
+	Repeats bool
+}
+
+// Recommender combines a model with a node's log. It sees later changes to the log. It is not safe
+// for concurrent use.
+type Recommender struct {
+	Options
+	Log *Log
+	// Pause, if not nil, is called before each basket that is evaluated.
+	Pause func()
+
+	weights Weights
+	signals signals
+}
+
+// NewRecommender returns a Recommender with default weights. The model and the log must be for the
+// same schema.
+func NewRecommender(m Model, l *Log, o Options) *Recommender {
+	return &Recommender{Options: o, Log: l, weights: defaultWeights,
+		signals: signals{model: m, items: l.Items}}
+}
+
+// Weights returns the weights with which the next basket is predicted.
+func (r *Recommender) Weights() Weights { return r.weights.allowing(r.Local) }
+
+// allowing moves the weight of local popularity to the federated one, unless `local` is true.
+func (w Weights) allowing(local bool) Weights {
+	if !local {
+		w.Local, w.Shared = 0, w.Shared+w.Local
+	}
+	return w
+}
+
+// Query is a request for recommendations. Items are ids of Log.Items.
+type Query struct {
+	Customer float64 // as stored in a row; NaN if there is none
+	// With, if not empty, requests the items that go with these, instead of the next basket.
+	With       []int32
+	K          int     // number of items; at least 1
+	OnlyNew    bool    // omit the items that the customer has bought
+	SharedOnly bool    // predict as if Options.Local were false
+	Exclude    []int32 // items to omit
+	Candidates []int32 // if not nil, omit all other items
+}
+
+// Knows reports whether the log has rows of a customer.
+func (l *Log) Knows(customer float64) bool { return len(l.customers[customer]) > 0 }
+
+// Recommend returns up to q.K items, best first, and their shares of the scores of all eligible
+// items.
+func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
+	r.Log.settle()
+	s, w, local := &r.signals, r.weights, r.Local && !q.SharedOnly
+	s.recent = &r.Log.recent
+	s.setHistory(r.Log.customers[q.Customer], &r.Log.calendar)
+	if len(q.With) > 0 {
+		w = Weights{Related: 1 - PopularShare, Local: PopularShare / 2, Shared: PopularShare / 2}
+		s.setRelated(slices.Compact(slices.Sorted(slices.Values(q.With))),
+			func(int32) float32 { return 1 })
+	}
+	s.mix(w.allowing(local), local)
+	if q.OnlyNew || !r.Repeats {
+		s.exclude(s.owned)
+	}
+	s.exclude(q.With)
+	s.exclude(q.Exclude)
+	if q.Candidates != nil {
+		s.keepOnly(q.Candidates)
+	}
+	total := 0.0
+	for _, score := range s.scores {
+		if score != excluded {
+			total += float64(score)
+		}
+	}
+	items = slices.Clone(s.top(q.K))
+	shares = make([]float64, len(items))
+	for i, item := range items {
+		shares[i] = float64(s.scores[item]) * inverse(total)
+	}
+	return items, shares
+}
+
+func (s *signals) keepOnly(items []int32) {
+	kept := make([]float32, len(items))
+	for i, item := range items {
+		kept[i] = s.scores[item]
+	}
+	for item := range s.scores {
+		s.scores[item] = excluded
+	}
+	for i, item := range items {
+		s.scores[item] = kept[i]
+	}
+}

@@ -1,0 +1,36 @@
+package job
+
+import (
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/jobspec"
+	"choir.example/model"
+)
+
+// completeBaskets chooses the basket recommender where it is the default, and fills in its
+// settings.
+func (d *Description) completeBaskets(b Basis) {
+	if d.defaultsToBaskets(b) {
+		d.Recommend = model.RecommendBaskets
+	}
+	if d.Recommend != model.RecommendBaskets {
+		return
+	}
+	d.Repeats = d.Repeats || !b.hasKey("repeats")
+	if d.Personalise == nil && d.Publish != jobspec.PublishNone {
+		d.Personalise = new(true)
+	}
+	if d.Rounds == 1 { // the first round only finds the items whose pairs the second one counts
+		d.Rounds = d.FamilyPart().Rounds
+	}
+}
+
+// defaultsToBaskets reports whether the schema or the starting release calls for the basket
+// recommender, and the job has no setting that needs a sequence model.
+func (d *Description) defaultsToBaskets(b Basis) bool {
+	sequence := d.Recommend != "" && d.Recommend != model.RecommendCounts || d.Recency != 0 ||
+		!d.HasDefaultSettings() || d.Privacy.Protects() || b.Sequences
+	if b.Start != nil {
+		return !sequence && family.Part(b.Start.Family(b.Start.Architecture)).Baskets
+	}
+	return !sequence && d.Start == "" && b.Schema != nil && b.Schema.Baskets
+}

@@ -1,0 +1,25 @@
+package predictor
+
+import (
+	"choir.example/internal/basket"
+	"choir.example/internal/job/family"
+	"choir.example/model"
+	"choir.example/model/task"
+)
+
+// Ranker recommends items with data that only a node has.
+type Ranker interface {
+	// Rank returns the outputs "items" and "scores", with k entries for each row of the request. An
+	// error means that the request is invalid.
+	Rank(q Request, k int, w *Warnings) ([]task.Tensor, error)
+}
+
+// IsBaskets reports whether m is a basket recommender.
+func IsBaskets(m *model.Model) bool { return family.Part(m.Network.Family()).Baskets }
+
+// NewRecommender combines a basket recommender's release with a node's purchases. See
+// basket.Options for `local`.
+func NewRecommender(m *model.Model, purchases *basket.Log, local bool) *basket.Recommender {
+	return basket.NewRecommender(basket.View(m.Params, m.Network.Outputs()), purchases,
+		basket.Options{Local: local, Repeats: m.Network.Repeats()})
+}

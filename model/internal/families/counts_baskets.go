@@ -1,0 +1,124 @@
+package families
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/basket"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
+	"choir.example/internal/protocol"
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/nn"
+	"choir.example/model/internal/onnx"
+)
+
+// BasketsKind is the layer kind of the counts model that treats baskets as sets.
+const BasketsKind = "basket-counts"
+
+var basketsPart = capability.Part{Role: capability.Family, Key: "recommend",
+	Name: "recommend: baskets", Offers: capability.Learning | capability.Native,
+	Protocol: protocol.Baskets.Version(), Rounds: basket.Rounds, Sparse: true, Baskets: true,
+	Instead: countsPart.Instead}
+
+// basketCounts is the counts model for baskets; see package basket. It has the same table of
+// neighbours, but counts pairs by customer and solves for the weights. Its predictor scores the
+// items that go with those in the input. The next basket needs a node's log.
+type basketCounts struct{ table *counts }
+
+func compileBaskets(s nn.Spec) (*Compiled, error) {
+	last := len(s.Layers) - 1
+	if items := s.Layers[last].Units - 1; items > basket.MaxItems {
+		return nil, s.LayerError(last, fmt.Errorf("the item ids go up to %d, but the maximum is %d; "+
+			"list the items under categories", items, basket.MaxItems))
+	}
+	c, err := compileCounts(s, flat.Tensor{Name: "customers", Shape: []int{s.Layers[last].Units}})
+	if err == nil {
+		c.Family = basketCounts{c.Family.(*counts)}
+	}
+	return c, err
+}
+
+func (b basketCounts) Init(params []float32, _ uint64)      { clear(params) }
+func (b basketCounts) itemTable(params []float32) itemTable { return b.table.itemTable(params) }
+
+func (b basketCounts) checkTables(s *schemas.Schema) (err error) {
+	if schemas.PurchaseHistory(s) == nil {
+		err = errors.New("recommend: baskets needs a time column, and a history column with of and by")
+	}
+	return cmp.Or(err, b.table.checkTables(s))
+}
+
+func (b basketCounts) checkParams(params []float32) error {
+	if !basket.View(params, b.table.items).Valid() {
+		return errors.New("a neighbour is not an item of the model")
+	}
+	return nil
+}
+
+func (b basketCounts) Tally(_, _ uint64) family.Tally { return basketTally{b.table.items} }
+
+type basketTally struct{ ids int }
+
+func (t basketTally) Len() int { return basket.CountsLen(t.ids) }
+
+func (t basketTally) Bounds(int64) []family.Span {
+	return []family.Span{{Len: t.Len(), Stride: 1, Max: basket.MaxCount}}
+}
+
+func (basketTally) Examples([]int32) int64 { return 0 }
+
+func (basketTally) Contribute(_, _, _ []float32, _ *family.Cache) ([]int32, error) {
+	return nil, basket.ErrNeedsLog
+}
+
+func (t basketTally) ContributeFrom(
+	params []float32, from family.Source, _ *family.Cache,
+) ([]int32, error) {
+	source, ok := from.(basket.Source)
+	if !ok {
+		return nil, basket.ErrNeedsLog
+	}
+	return source.Log.Count(basket.View(params, t.ids)), nil
+}
+
+func (t basketTally) Advance(params []float32, sum []int64) {
+	basket.View(params, t.ids).Advance(sum)
+}
+
+func (b basketCounts) Predictor(params []float32) family.Predictor {
+	return basketPredictor{b.table, basket.View(params, b.table.items)}
+}
+
+type basketPredictor struct {
+	table *counts
+	model basket.Model
+}
+
+func (p basketPredictor) Predict(x, out []float32) {
+	width := len(p.table.positionWeights)
+	items := make([]int32, width)
+	for scores := range slices.Chunk(out, p.table.items) {
+		for i, v := range x[:width] {
+			items[i] = int32(max(nn.ID(v, p.table.items), 0))
+		}
+		slices.Sort(items) // the rounding of the sum must not depend on the order
+		p.model.Related(scores, items)
+		logInPlace(scores)
+		x = x[width:]
+	}
+}
+
+// onnx adds the computation of basket.Model.Related to a graph.
+func (b basketCounts) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
+	c := b.table
+	there, spread := c.onnxNeighbours(g, weights, input)
+	voted := g.Reshape(g.Binary("MatMul", g.Reshape(there, 1, len(c.positionWeights)), spread), c.items)
+	voted = g.Unary("Relu", voted)
+	shares := g.Binary("Div", voted, g.Binary("Max", onnxRowSums(g, voted), g.Scalar(minProbability)))
+	return c.onnxLog(g, g.Binary("Add", g.Binary("Mul", shares, g.Scalar(1-basket.PopularShare)),
+		g.Binary("Mul", g.AddWeight(g.LayerWeights[2]), g.Scalar(basket.PopularShare))))
+}

@@ -1,0 +1,162 @@
+package inference
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/basket"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/predictor"
+	"choir.example/model"
+	"choir.example/model/task"
+	"choir.example/node/store"
+)
+
+// purchases is the history index of a basket recommender. It reads rows in the table's schema, so
+// it also has the items that the release lacks.
+type purchases struct {
+	*basket.Recommender
+	// These are offsets in a row of the release's schema. The request's items are row[from:to].
+	customer, time, from, to int
+	latest                   float64 // the newest time in the table, as stored
+	tunedOn                  int     // number of rows when the weights were chosen
+}
+
+// loadPurchases indexes a table's newest rows, up to `limit` unless that is 0, and chooses the
+// mixture's weights. The table may be nil.
+func loadPurchases(m *model.Model, table *store.Store, limit int, local bool) (*purchases, error) {
+	p := &purchases{Recommender: predictor.NewRecommender(m, basket.NewLog(m.Schema), local)}
+	history := schemas.PurchaseHistory(m.Schema)
+	p.customer, _ = m.Schema.Place(history.By)
+	p.from, p.to = m.Schema.Place(history.Name)
+	p.time = timePlace(m.Schema)
+	if table == nil {
+		return p, nil
+	}
+	sn := table.Snapshot()
+	defer sn.Close()
+	own := sn.Schema()
+	if schemas.PurchaseHistory(own) == nil || !schemas.NewTerms(own, m.Schema).Related() {
+		return p, nil
+	}
+	var batch store.Batch
+	for block := sn.Blocks() - 1; block >= 0 && (limit == 0 || p.Log.Len() < limit); block-- {
+		if err := sn.ReadWithWaiting(block, &batch); err != nil {
+			return nil, err
+		}
+		for i := range batch.Len() {
+			p.add(own, batch.Row(i))
+		}
+	}
+	p.Tune()
+	p.tunedOn = p.Log.Len()
+	return p, nil
+}
+
+func timePlace(s *schemas.Schema) (at int) {
+	for i := range s.Columns {
+		if s.Columns[i].Kind == schemas.Time {
+			at, _ = s.Place(s.Columns[i].Name)
+		}
+	}
+	return at
+}
+
+func (p *purchases) add(own *schemas.Schema, row schemas.Row) {
+	p.Log.Add(own, row, basket.Train)
+	if time := row[timePlace(own)]; time > p.latest {
+		p.latest = time
+	}
+}
+
+// outdated reports whether the index should be loaded again, because the setting for local sales
+// has changed or many rows were added. Loading chooses new weights, and applies the row limit.
+func (p *purchases) outdated(local bool) bool {
+	return p != nil && (p.Local != local || p.Log.Len() > p.tunedOn*5/4+1000)
+}
+
+// complete gives a request's row the current time if it has none, so that feedback becomes a new
+// basket. It reports whether the prediction needs a history that the node lacks.
+func (p *purchases) complete(row schemas.Row, now float64) (unknownOwner bool) {
+	if math.IsNaN(row[p.time]) {
+		row[p.time] = schemas.TimeLike(p.latest, now)
+	}
+	return row[p.to-1] == 0 && !math.IsNaN(row[p.customer]) && !p.Log.Knows(row[p.customer])
+}
+
+// basketRanker implements predictor.Ranker for the rows of one request.
+type basketRanker struct {
+	*histories
+	rows []schemas.Row
+	// lists holds each row's items as the request gave them, or is nil. A row itself holds only a
+	// limited number of the release's items.
+	lists  *schemas.Values
+	shared bool // whether the request asks for the federated model only
+}
+
+// ranker returns the predictor.Ranker for rows that h.complete has prepared. It returns nil unless
+// the model is a basket recommender.
+func (h *histories) ranker(rows []schemas.Row, lists *schemas.Values, shared bool) predictor.Ranker {
+	if h == nil || h.baskets == nil || rows == nil {
+		return nil
+	}
+	return basketRanker{h, rows, lists, shared}
+}
+
+// usesLocalSales reports whether the model is a basket recommender that may use the node's own
+// popularity and items. They take the place of a personal model.
+func (h *histories) usesLocalSales() bool {
+	return h != nil && h.baskets != nil && h.deps.Personalises != nil && h.deps.Personalises(h.baskets)
+}
+
+// historyInput returns the values of a request's history input, or nil if it has none.
+func (h *histories) historyInput(in inputs, space *scratch) *schemas.Values {
+	if h == nil || h.baskets == nil {
+		return nil
+	}
+	name := schemas.PurchaseHistory(h.schema).Name
+	if i := slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == name }); i >= 0 {
+		return &space.columns[i]
+	}
+	return nil
+}
+
+func (r basketRanker) Rank(q predictor.Request, k int, w *predictor.Warnings) ([]task.Tensor, error) {
+	r.mu.Lock()
+	p := r.purchases
+	catalogue := p.Log.Items.Catalogue()
+	r.mu.Unlock()
+	filter, err := predictor.FilterOf(catalogue, q, w)
+	if err != nil {
+		return nil, err
+	}
+	query := basket.Query{K: k, OnlyNew: q.OnlyNew, SharedOnly: r.shared || r.allowStale.Load(),
+		Exclude: filter.Exclude, Candidates: filter.Candidates}
+	items := task.Tensor{Name: "items", Width: k, Texts: make([]string, len(r.rows)*k)}
+	scores := task.Tensor{Name: "scores", Width: k, Numbers: make([]float64, len(r.rows)*k)}
+	for i, row := range r.rows {
+		query.Customer, query.With = row[p.customer], r.itemsOf(i, row[p.from:p.to], catalogue)
+		r.mu.Lock()
+		best, shares := p.Recommend(query)
+		for rank, item := range best {
+			items.Texts[i*k+rank], scores.Numbers[i*k+rank] = p.Log.Items.Name(item), shares[rank]
+		}
+		r.mu.Unlock()
+	}
+	return []task.Tensor{items, scores}, nil
+}
+
+// itemsOf returns the items that row i of the request lists. `parsed` is that row's history column.
+func (r basketRanker) itemsOf(i int, parsed []float64, catalogue *schemas.Catalogue) (ids []int32) {
+	if r.lists != nil {
+		// Any error was reported when the row was parsed.
+		ids, _, _ = catalogue.Find(schemas.ListIn(r.lists, i))
+		return ids
+	}
+	for _, id := range parsed {
+		if id > 0 {
+			ids = append(ids, int32(id))
+		}
+	}
+	return ids
+}
