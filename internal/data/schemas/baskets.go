@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +21,24 @@ func PurchaseHistory(s *Schema) *Column {
 	return nil
 }
 
+// MaxQuantity is the default bound of a quantity column, in both directions. No model scales the
+// column, so a wide range costs nothing, and every shop's file fits it.
+const MaxQuantity = 1e9
+
+// qualifiesPurchase reports whether the column only says whether its row counts as a purchase.
+func (c *Column) qualifiesPurchase() bool { return c.Quantity || c.Cancelled }
+
+// completePurchase sets the default kind and range of a quantity or cancelled column.
+func (c *Column) completePurchase() {
+	switch {
+	case c.Cancelled:
+		c.Kind = cmp.Or(c.Kind, Boolean)
+	case c.Quantity && cmp.Or(c.Kind, Numeric) == Numeric:
+		c.Kind, c.Max = Numeric, cmp.Or(c.Max, MaxQuantity)
+		c.Min = cmp.Or(c.Min, -c.Max)
+	}
+}
+
 func (s *Schema) checkBaskets() error {
 	if s.Baskets && PurchaseHistory(s) == nil {
 		return errors.New("baskets requires a time column, and a sequence column with of set to the " +
@@ -32,9 +51,12 @@ func (s *Schema) checkBaskets() error {
 			quantities++
 		}
 		switch {
-		case (c.Quantity || c.Cancelled) && !s.Baskets:
+		case c.qualifiesPurchase() && !s.Baskets:
 			return columnError(i, fmt.Errorf("column %s: quantity and cancelled require baskets: true",
 				c.Name))
+		case c.qualifiesPurchase() && c.Required:
+			return columnError(i, fmt.Errorf("column %s: a quantity or cancelled column cannot be "+
+				"required, because feedback has no value for it", c.Name))
 		case quantities > 1:
 			return columnError(i, fmt.Errorf("column %s: only one column can set quantity", c.Name))
 		}

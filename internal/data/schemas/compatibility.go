@@ -12,8 +12,8 @@ import (
 
 // Covers reports whether s is a backward-compatible extension of the older schema. That is, s
 // accepts all values that the older schema accepts. It may add optional columns, key columns and
-// owner columns, but must otherwise be equal. The `Ignore`, `Grow` and `LabelDelay` fields,
-// aliases, time zones, and the `Group` and `Inherit` settings are not compared.
+// owner columns, but must otherwise be equal. The `Ignore`, `Grow`, `LabelDelay` and `Baskets`
+// fields, aliases, time zones, and the `Group` and `Inherit` settings are not compared.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
 		!slices.Equal(s.Image, older.Image) {
@@ -97,6 +97,9 @@ func (c *Column) same(other *Column) bool {
 func essence(c Column) Column {
 	c.Categories, c.Aliases, c.Zone = nil, nil, ""
 	c.Group, c.Inherit = false, false
+	if c.Cancelled { // each shop may have its own words for a cancellation
+		c.OneOf, c.Filled = nil, false
+	}
 	return c
 }
 
@@ -167,15 +170,15 @@ func (s *Schema) After(older *Schema) *Schema {
 }
 
 // SameInputs reports whether a model for one schema also works with the other. The schemas may
-// differ only in key, group and owner columns, aliases, time zones, inheritance, and the `Grow`,
-// `Ignore` and `LabelDelay` fields.
+// differ only in key, group, owner, quantity and cancelled columns, aliases, time zones,
+// inheritance, and the `Grow`, `Ignore`, `LabelDelay` and `Baskets` fields.
 func SameInputs(a, b *Schema) bool {
 	own := func(s *Schema) *Schema {
 		s = s.WithoutKeys()
 		out := &Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Image: s.Image}
 		for _, c := range s.Columns {
 			c.Zone, c.Inherit = "", false
-			if !c.isIdentifier() {
+			if !c.isIdentifier() && !c.qualifiesPurchase() {
 				out.Columns = append(out.Columns, c)
 			}
 		}

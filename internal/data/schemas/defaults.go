@@ -6,6 +6,7 @@ package schemas
 //   - the kind and categories of a column that is derived from the time
 //   - the kind of a key, owner or group column
 //   - the kind and unit of a column with oneOf, filled, duration or since
+//   - the kind and range of a quantity or cancelled column
 //   - the pixel columns of an image
 //
 // It also normalises names and categories to Unicode NFC, to match the values read from files. It
@@ -37,6 +38,7 @@ func (c *Column) complete() {
 	c.completeIdentity()
 	c.completeKept()
 	c.completeDerived()
+	c.completePurchase()
 	if c.Hashed && c.Owner && c.Max == 0 {
 		c.Max = OwnerHashes
 	}

@@ -66,10 +66,11 @@ func (s *Schema) imageColumn() *Column {
 	return nil
 }
 
-// ownColumns returns the number of columns, excluding owner columns and columns of kind Key.
+// ownColumns returns the number of columns, excluding owner, quantity and cancelled columns and
+// columns of kind Key.
 func (s *Schema) ownColumns() (n int) {
 	for i := range s.Columns {
-		if !s.Columns[i].isIdentifier() {
+		if c := &s.Columns[i]; !c.isIdentifier() && !c.qualifiesPurchase() {
 			n++
 		}
 	}

@@ -17,7 +17,9 @@ func IsRaw(s *Schema) bool { return s.view.raw != "" }
 // isRaw reports whether the column's value is passed to the model unchanged, as a single input.
 // This applies to numeric, boolean and category columns if the schema uses raw inputs. It never
 // applies to id columns, which are always encoded in the same way.
-func (s *Schema) isRaw(c *Column) bool { return IsRaw(s) && (c.Kind == Numeric || c.choices() > 0) }
+func (s *Schema) isRaw(c *Column) bool {
+	return IsRaw(s) && c.Feature() && (c.Kind == Numeric || c.choices() > 0)
+}
 
 // rawFeatures copies the values of column i to x, without standardising them. For each row k, it
 // copies `rows[k][from]` to `x[k*width]`. A missing value is replaced by the result of MissingOf.

@@ -584,7 +584,7 @@ func (s *Schema) FeatureColumns() []Column {
 // Feature reports whether the column can be a model input. Time, owner, quantity and cancelled
 // columns and columns of the kind `Key` cannot. It does not check whether the column is the label.
 func (c *Column) Feature() bool {
-	return c.Kind != Time && !c.isIdentifier() && !c.Quantity && !c.Cancelled
+	return c.Kind != Time && !c.isIdentifier() && !c.qualifiesPurchase()
 }
 
 // width returns the number of features that the column produces with the standard input encoding.

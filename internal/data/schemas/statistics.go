@@ -44,6 +44,9 @@ func (s *Schema) standardLen() int {
 }
 
 func (c *Column) statLen() int {
+	if c.qualifiesPurchase() {
+		return 0
+	}
 	switch c.Kind {
 	case Numeric:
 		return 4
@@ -200,7 +203,7 @@ func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 	at := 0
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if c.Name == s.Label {
+		if c.Name == s.Label || c.qualifiesPurchase() {
 			t.columns = append(t.columns, columnStats{})
 			continue
 		}

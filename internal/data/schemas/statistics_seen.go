@@ -34,6 +34,8 @@ func (t *Statistics) Seen(i int) Seen {
 	c, cs := &t.schema.Columns[i], t.columns[i]
 	sums := t.sums[t.schema.standardLen()-t.schema.labelLen():]
 	switch {
+	case c.qualifiesPurchase():
+		return Seen{}
 	case c.Name != t.schema.Label:
 		sums = t.sums
 		for k := range t.schema.Columns[:i] {

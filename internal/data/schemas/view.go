@@ -153,12 +153,15 @@ func (s *Schema) numbers() (n int) {
 
 // hasQuantiles reports whether the column is encoded as quantile bins or ramps.
 func (s *Schema) hasQuantiles(c *Column) bool {
-	return s.view.cuts() && c.Kind == Numeric && s.Image == nil && c.Name != s.Label
+	return s.view.cuts() && c.Kind == Numeric && s.Image == nil && c.Name != s.Label && c.Feature()
 }
 
 // choices returns the number of possible values of a boolean or category column, or 0 for other
-// kinds.
+// kinds and for a cancelled column.
 func (c *Column) choices() int {
+	if c.Cancelled {
+		return 0
+	}
 	switch c.Kind {
 	case Boolean:
 		return 2

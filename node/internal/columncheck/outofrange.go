@@ -32,7 +32,7 @@ type rangeCheck struct {
 //
 // The counter shows whether new statistics are needed, so it skips these columns:
 //
-//   - ids, texts and pixels, which have no statistics
+//   - ids, texts, quantities and pixels, which have no statistics
 //   - the inputs of imported models, which are not normalised
 //   - the components of a timestamp, in which new values such as the next month are expected
 func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *RangeCounter {
@@ -48,7 +48,7 @@ func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *Ra
 			continue
 		case seen.Shares != nil:
 			past = k.byCategories(seen)
-		case c.Kind != schemas.Numeric:
+		case c.Kind != schemas.Numeric, c.Quantity:
 			continue
 		case seen.Values == 0:
 			k.low, k.high = math.Inf(1), math.Inf(-1)

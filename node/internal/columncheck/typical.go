@@ -22,7 +22,7 @@ func typicalMagnitudes(
 	all, schema := map[string]validate.TypicalRange{}, stats.Schema()
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
-		if c.Kind != schemas.Numeric || schema.Image != nil && c.Name != schema.Label {
+		if c.Kind != schemas.Numeric || c.Quantity || schema.Image != nil && c.Name != schema.Label {
 			continue
 		}
 		seen := stats.Seen(i)
