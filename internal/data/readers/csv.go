@@ -40,6 +40,9 @@ func NewParser(how CSV) parse.Parser {
 	return parse.Parser{Config: parse.Config(how), Decoder: decoder{}}
 }
 
+// StreamBaskets returns options that build no histories; see [parse.StreamBaskets].
+func StreamBaskets(how CSV) CSV { return CSV(parse.StreamBaskets(parse.Config(how))) }
+
 // KeepWaiting returns options that deliver unlabelled rows; see [parse.KeepWaiting].
 func KeepWaiting(how CSV) CSV { return CSV(parse.KeepWaiting(parse.Config(how))) }
 

@@ -44,7 +44,7 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 	switch {
 	case Identifies(c):
 		ch.columns[k].ID(*ch.Line, strings.TrimSpace(text))
-	case c.Kind != schemas.Numeric, math.IsNaN(x):
+	case c.Kind != schemas.Numeric, c.Quantity, math.IsNaN(x):
 	case c.Duration != "": // durations are converted to the column's unit
 	case ch.asIs:
 		ch.columns[k].Amount(*ch.Line, text)
@@ -58,6 +58,7 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 	switch {
 	case c.Kind != schemas.Numeric:
+	case c.Quantity: // a day of returns or bulk orders is not a change of unit
 	case ch.absentIn[k] == ch.row:
 		ch.columns[k].Absent()
 	default:

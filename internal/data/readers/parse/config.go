@@ -67,6 +67,8 @@ type Config struct {
 	Unlabelled bool `json:"-"`
 	// keepWaiting is set by KeepWaiting.
 	keepWaiting bool
+	// streamBaskets is set by StreamBaskets.
+	streamBaskets bool
 	// Batch means that the input is a small batch of JSON events rather than a full export. In such
 	// a batch, the column that identifies a row's owner may be absent from every event.
 	Batch bool `json:"-"`
@@ -137,5 +139,12 @@ func (c *Config) SetImageDir(dir fs.FS) { c.images = dir }
 // options still require the label column.
 func KeepWaiting(c Config) Config {
 	c.keepWaiting = true
+	return c
+}
+
+// StreamBaskets returns options that leave the histories empty if the schema sets Baskets. The rows
+// then arrive in file order, and are not held in memory.
+func StreamBaskets(c Config) Config {
+	c.streamBaskets = true
 	return c
 }

@@ -78,6 +78,9 @@ func (f *rowReader) readAll(
 	if f.fields.config.scoring != nil {
 		g, f.badRows.Max = nil, math.MaxInt
 	}
+	if f.fields.config.streamBaskets && f.schema.Baskets {
+		g = nil
+	}
 	if g != nil {
 		take = func(line int, row schemas.Row) error {
 			if n := f.rowInfo(); n.zoneless || len(n.absent) > 0 {

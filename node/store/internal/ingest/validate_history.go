@@ -74,11 +74,12 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 	return all, read
 }
 
-// numberColumns maps the names of a schema's numeric columns to their offsets in a row.
+// numberColumns maps the names of a schema's numeric columns to their offsets in a row. It omits a
+// quantity column, whose scale is not validated.
 func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	all := map[string]int{}
 	for k := range schema.Columns {
-		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" {
+		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" && !c.Quantity {
 			all[c.Name] = sh.Columns[c.Name][0]
 		}
 	}
