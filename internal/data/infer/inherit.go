@@ -193,8 +193,7 @@ func (c *collection) skipOtherOwners(out *Draft) {
 	}
 }
 
-// markInherited sets Inherit in the draft's columns and suggestions, and adds the group column. A
-// recommender gets a detected group column only if one of its columns inherits.
+// markInherited sets Inherit in the draft's columns and suggestions, and adds the group column.
 func (d *drafter) markInherited(out *Draft) {
 	group, s := d.groupColumn(), out.Schema
 	if group == nil {
@@ -212,7 +211,7 @@ func (d *drafter) markInherited(out *Draft) {
 	switch k := schemas.ColumnIndex(s, group.name); {
 	case k >= 0:
 		s.Columns[k].Group = true
-	case !s.Gathers() || d.choices.Group != "" || schemas.Inherits(s):
+	default:
 		s.Columns = slices.Insert(s.Columns, 0, schemas.Column{Name: group.name, Group: true})
 		s.Ignore = slices.DeleteFunc(s.Ignore, func(name string) bool { return name == group.name })
 		out.Ignored = slices.DeleteFunc(out.Ignored, func(c Ignored) bool { return c.Name == group.name })

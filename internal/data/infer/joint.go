@@ -361,7 +361,7 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 	if err := e.rewind(); err != nil || e.piped {
 		return validate.Skipped{}, err
 	}
-	how, table := e.how, s
+	how, table := readers.StreamBaskets(e.how), s
 	how.Earlier = &dialects.Dialect{}
 	if s.Grow {
 		how.Growth = growth.New(s)

@@ -137,13 +137,15 @@ func (c *collection) isComplete(s *sharedColumn) bool {
 //   - an id column and a line number;
 //   - an id column alone;
 //   - an id column and an item or shop column;
-//   - the columns of a log of customer interactions;
 //   - the date of a time series.
+//
+// The key of a purchase log never includes the item. A later order may list an item twice, and a
+// return must not replace its purchase.
 func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColumn) {
 	if all.rows < fewRows || all.rows < minKeyRows && !c.single {
 		return nil
 	}
-	var ids, lines, things, log []*sharedColumn
+	var ids, lines, things []*sharedColumn
 	var when *sharedColumn
 	timed := slices.ContainsFunc(s.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Time })
@@ -151,11 +153,8 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 		func(p *profile) bool { return p.header.Reference || p.group })
 	for _, one := range c.columns {
 		p, h, k := one.all, one.all.header, schemas.ColumnIndex(s, one.name)
-		if k >= 0 && s.Gathers() {
-			log = append(log, one)
-		}
 		switch unique := one.every(func(p *profile) bool { return p.unique }); {
-		case !c.isComplete(one) || p.name == s.Label && !s.Gathers():
+		case !c.isComplete(one) || p.name == s.Label:
 		case k >= 0 && s.Columns[k].Kind == schemas.Time:
 			when = one
 		case p.rounded || p.lists || p.long || p.unusable != "" || p.fits(schemas.Numeric) &&
@@ -201,15 +200,12 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 	}
 	for _, id := range ids {
 		for _, thing := range things {
-			if thing.all.header.Item || thing.all.namesNodes {
+			if thing.all.header.Item && !s.Baskets || thing.all.namesNodes {
 				keys = append(keys, []*sharedColumn{id, thing})
 			}
 		}
 	}
-	switch {
-	case log != nil:
-		keys = append(keys, log)
-	case when != nil && !when.all.clock:
+	if when != nil && !when.all.clock && !s.Baskets {
 		keys = append(keys, c.series(when, things[:min(len(things), seriesColumns)], events)...)
 	}
 	return keys

@@ -224,8 +224,8 @@ func (p *profile) asLabel(rows int, positive bool) error {
 	return nil
 }
 
-// listClasses makes the label a category column, with one class for each distinct value. No value
-// is left out, because the model must be able to predict each of them.
+// listClasses makes the label a category column, with one class for each distinct value. Only
+// items may be left out, because a classifier must be able to predict each class.
 func (p *profile) listClasses(rows int) error {
 	if p.words == nil || p.unique && rows >= fewRows || p.rounded {
 		return fmt.Errorf("expected numbers, or at most %d distinct values that repeat", schemas.MaxNames)
@@ -234,6 +234,9 @@ func (p *profile) listClasses(rows int) error {
 	words := slices.SortedFunc(maps.Keys(counts), compareNatural)
 	if p.fits(schemas.Numeric) {
 		p.note = "the numbers are treated as classes"
+	}
+	if p.header.Item {
+		words = p.withoutPersonalItems(words)
 	}
 	few := 0
 	for _, word := range words {
@@ -254,11 +257,26 @@ func (p *profile) listClasses(rows int) error {
 			"importing",
 			cmp.Or(p.positive(), words[0]))
 	}
-	if few > 0 {
+	if few > 0 && len(words) == len(counts) {
 		p.note = joinNotes(p.note,
 			"all values of the label are listed, including "+format.Count(few, "rare value"))
 	}
 	return nil
+}
+
+// withoutPersonalItems omits the items that look like personal data, if there are few of them. A
+// catalogue often has some by accident: "set of 6 place mats" has the form of an address.
+func (p *profile) withoutPersonalItems(items []string) []string {
+	const itemsPerOmission = 10
+	listed := slices.DeleteFunc(slices.Clone(items),
+		func(item string) bool { return p.personalValue(item) != "" })
+	omitted := len(items) - len(listed)
+	if omitted == 0 || omitted*itemsPerOmission > len(items) {
+		return items
+	}
+	p.note = joinNotes(p.note, format.Plural(fmt.Sprint(omitted),
+		"value looks like personal data and is", "values look like personal data and are")+" not listed")
+	return listed
 }
 
 // asItem converts a category column to an id column with the same listed values.

@@ -110,6 +110,10 @@ const (
 	// maxWordBytes is the memory limit for the distinct values of one column. It is low enough that
 	// a schema file that lists all these values can still be loaded.
 	maxWordBytes = 2 << 20
+	// A recommender lists its whole catalogue. An item column therefore gets several columns' shares
+	// of the total, up to the size of a job's schema.
+	maxItemBytes = 3 << 20
+	itemShares   = 8
 	// wordOverhead is the estimated memory use in bytes of a distinct value, apart from its text.
 	wordOverhead     = 16
 	maxCategoryBytes = 200   // maximum length of a category
@@ -122,6 +126,9 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 		words: map[string]int{}, bytesLeft: min(maxWordBytes, maxWordBytesTotal/among),
 		unique: true, whole: true, rising: true, bare: true, line: new(int), low: math.Inf(1),
 		high: math.Inf(-1), last: math.Inf(-1), offsets: offsets{}}
+	if p.header.Item {
+		p.bytesLeft = min(maxItemBytes, itemShares*maxWordBytesTotal/among)
+	}
 	for _, c := range []schemas.Column{
 		{Kind: schemas.Boolean}, {Kind: schemas.Numeric, Min: -maxNumber, Max: maxNumber},
 		{Kind: schemas.Time},

@@ -158,8 +158,11 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 		customer.note = joinNotes(customer.note,
 			"markers such as NA are treated as a customer id unless you list them in --missing")
 	}
+	out.Schema.Baskets = true
+	used := []*profile{item, customer, when}
+	used = append(used, d.purchaseColumns(used)...)
 	for _, p := range d.columns {
-		if p == item || p == customer || p == when {
+		if slices.Contains(used, p) {
 			out.take(p)
 		} else {
 			out.ignore(Ignored{p.name,

@@ -24,6 +24,8 @@ func (d *drafter) validateFile(out *Draft) error {
 				one.Level = validate.Possible
 			}
 			switch {
+			case k >= 0 && out.Schema.Columns[k].Quantity && one.Kind != validate.Formulas:
+				continue
 			case k >= 0 && (one.Kind == validate.Formulas ||
 				one.Kind == validate.Rounded && validate.Identifies(&out.Schema.Columns[k]) ||
 				one.Kind != validate.Rounded && out.Schema.Columns[k].Kind == schemas.Numeric):

@@ -135,6 +135,9 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 		w.line("labelDelay: ", s.LabelDelay, "a label counts once it is reported this long after the "+
 			"row's time")
 	}
+	if s.Baskets {
+		w.line("baskets: ", true, "the rows of one order, or of one customer and time, form a basket")
+	}
 	if s.Grow {
 		w.line("grow: ", true, "accept new categories and wider ranges on import; the new values stay "+
 			"on the node")

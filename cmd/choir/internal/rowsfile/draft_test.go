@@ -11,13 +11,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-func TestDraftOfALogSuggestsItsColumnsAsKey(t *testing.T) {
+// A customer may buy an item twice in a day, even if nobody in this file did.
+func TestDraftOfALogSuggestsNoKey(t *testing.T) {
 	file := "customer_id,day,item\n"
 	for i := range 300 {
 		file += fmt.Sprintf("c%d,%d,p%d\n", i%30, i/10, i*7%23)
 	}
 	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "log.csv", readers.CSV{})
-	if err != nil || !slices.Equal(d.Key, []string{"customer_id", "day", "item"}) {
+	if err != nil || !d.Schema.Baskets || d.Key != nil {
 		t.Fatalf("%+v, %v", d, err)
 	}
 }

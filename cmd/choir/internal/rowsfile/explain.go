@@ -106,7 +106,11 @@ func (e explainer) groups() {
 		return
 	}
 	group := s.Columns[k].Name
-	e.comment(group, "rows with the same value share their split")
+	effect, fact := "share their split", "stay together in training or validation"
+	if s.Baskets {
+		effect, fact = "form a basket", "form a basket"
+	}
+	e.comment(group, "rows with the same value "+effect)
 	var inherited []string
 	for _, c := range s.Columns {
 		if c.Inherit {
@@ -115,7 +119,7 @@ func (e explainer) groups() {
 	}
 	var facts, flags []string
 	if e.flags.Group == "" {
-		facts, flags = []string{"stay together in training or validation"}, []string{"--group"}
+		facts, flags = []string{fact}, []string{"--group"}
 	}
 	if inherited != nil && e.flags.Inherit == nil {
 		facts = append(facts, "inherit "+firstNames(inherited)+" from the first one")

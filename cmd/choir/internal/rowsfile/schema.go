@@ -19,6 +19,8 @@ func withoutDerived(c schemas.Column) schemas.Column {
 		c.Min, c.Max = 0, 0
 	case c.Kind == schemas.Key:
 		c.Kind = ""
+	case c.Quantity && c.Min == -schemas.MaxQuantity && c.Max == schemas.MaxQuantity:
+		c.Min, c.Max = 0, 0
 	case c.Hashed && c.Owner:
 		c.Min, c.Max = 0, 0
 	case c.Hashed && c.Min == 1:
@@ -68,6 +70,10 @@ func ColumnValues(c *schemas.Column) string {
 		plain := *c
 		plain.Group = false
 		return ColumnValues(&plain) + "; identifies the row's group"
+	case c.Quantity && !c.Key:
+		return "units bought; a negative number cancels earlier units"
+	case c.Cancelled:
+		return strings.TrimPrefix(schemas.Derivation(c)+"; marks cancelled rows", "; ")
 	case c.Duration != "":
 		return fmt.Sprintf("%s, %v to %v", schemas.Derivation(c), c.Min, c.Max)
 	case schemas.IsDerived(c):

@@ -133,6 +133,10 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		fmt.Fprintf(t.Out, "labelDelay: %s; a label counts once it is reported this long after the "+
 			"row's time\n", schema.LabelDelay)
 	}
+	if schema.Baskets {
+		fmt.Fprintln(t.Out, "baskets: true; the rows of one order, or of one customer and time, form "+
+			"a basket")
+	}
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+
 			"imported")

@@ -1,0 +1,52 @@
+package coltype
+
+import (
+	"slices"
+	"strings"
+)
+
+// Keywords in the column names of a purchase log.
+const (
+	quantities = `quantity qty units menge anzahl quantité cantidad quantidade quantità 数量 销量 件`
+	statuses   = `status state statut estado stato 状态`
+	cancelling = `cancelled canceled cancellation voided refunded storniert 取`
+	// aboutOrders lists the other words that such names may have. Chinese words that are not in the
+	// vocabulary are split into characters.
+	aboutOrders = `is on ordered sold purchase purchased sales financial fulfillment fulfilment
+		delivery 购 买 销 售 总 数 消 是 否 已 当 前`
+)
+
+// Quantity reports whether a column's name says that it holds the number of units bought.
+func Quantity(name string) bool { return describesOrder(split(name), quantities) }
+
+// Status reports whether a column's name says that it holds the status of an order or of its line.
+func Status(name string) bool { return describesOrder(split(name), statuses) }
+
+// Cancellation reports whether a column's name says whether or when an order was cancelled.
+func Cancellation(name string) bool {
+	words := slices.DeleteFunc(split(name), func(w string) bool { return in(times, w) })
+	return describesOrder(words, cancelling)
+}
+
+// describesOrder reports whether a name has one of the keywords, and mentions nothing but the order
+// otherwise. This rules out "stock quantity" and "subscription status".
+func describesOrder(words []string, keywords string) bool {
+	allowed := strings.Join([]string{keywords, aboutOrders, fillers, events, payments, items}, " ")
+	return anyIn(keywords, words) &&
+		!slices.ContainsFunc(words, func(w string) bool { return !in(allowed, w) })
+}
+
+// CancelledStatuses returns the usual statuses of a cancelled order, in each language in which one
+// of the values is such a status. A later file may have a status that the values lack.
+func CancelledStatuses(values []string) (all []string) {
+	for _, language := range []string{
+		"cancelled canceled voided refunded", "wc-cancelled wc-refunded", "storniert erstattet",
+		"annulé annulée remboursé remboursée", "cancelado cancelada reembolsado",
+		"annullato rimborsato", "已取消 交易关闭 已关闭 已退款",
+	} {
+		if slices.ContainsFunc(values, func(v string) bool { return in(language, strings.ToLower(v)) }) {
+			all = append(all, strings.Fields(language)...)
+		}
+	}
+	return all
+}
