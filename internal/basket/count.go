@@ -121,16 +121,13 @@ func strongerFirst(p, q scoredPair) int {
 // gets the share of the sketch's capacity that it has of all purchases, so the sum of all sketches
 // can be decoded.
 func (m Model) rarePairs(sets [][]int32, rank []int, capacity int) (pairs []scoredPair) {
-	buyers, own, all := make([][]int32, m.ids()), 0.0, 0.0
+	buyers, own, all := make([][]int32, m.ids()), 0.0, m.allCustomers()
 	for customer, items := range sets {
 		for _, item := range items {
 			if m.customers[item] > 0 {
 				buyers[item], own = append(buyers[item], int32(customer)), own+1
 			}
 		}
-	}
-	for _, n := range m.customers {
-		all += float64(n)
 	}
 	counts, best := make([]int32, m.ids()), ranking{}
 	var others []int32

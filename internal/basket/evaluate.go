@@ -17,7 +17,7 @@ const (
 // fills its list from the next signal.
 var (
 	popularWeights  = Weights{Local: 1, Shared: 1e-6}
-	buyAgainWeights = Weights{Own: 1e4, Local: 1, Shared: 1e-6}
+	buyAgainWeights = Weights{BuyAgain: 1e4, Local: 1, Shared: 1e-6}
 )
 
 // Outcome holds the NDCG@10 of the predictions for one basket. They used only earlier purchases.
@@ -38,10 +38,10 @@ func (o Outcome) Loss() float64 { return 1 - (o.Served+o.ServedNew)/2 }
 // basket are chosen on the baskets of other customers.
 func (r *Recommender) Validate() (outcomes []Outcome) {
 	baskets := r.heldOut()
-	folds := r.compare(baskets)
+	compared := r.compare(baskets)
 	var weights [foldCount]Weights
 	for i := range weights {
-		weights[i] = r.choose(folds[:], i)
+		weights[i] = compared.best(i)
 	}
 	r.replay(baskets, func(customer float64, t *target) {
 		outcomes = append(outcomes, r.measure(customer, t, weights[foldOf(customer)]))
@@ -130,7 +130,8 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 			r.Pause()
 		}
 		r.signals.setHistory(e.history(), &l.calendar)
-		t.set(e.basket, r.signals.own, r.Repeats)
+		r.signals.forNextBasket(r.Local)
+		t.set(e.basket, r.signals.bought, r.Repeats)
 		if t.all > 0 {
 			each(e.customer, t)
 		}

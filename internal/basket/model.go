@@ -43,6 +43,22 @@ func View(params []float32, ids int) Model {
 
 func (m Model) ids() int { return len(m.popularity) }
 
+// share returns an item's popularity, which is 0 if the model lacks the item.
+func (m Model) share(item int32) float32 {
+	if int(item) >= m.ids() {
+		return 0
+	}
+	return m.popularity[item]
+}
+
+// allCustomers returns the sum of the items' numbers of customers.
+func (m Model) allCustomers() (sum float64) {
+	for _, n := range m.customers {
+		sum += float64(n)
+	}
+	return sum
+}
+
 // frequent returns the items that EASE is solved for, most frequent first.
 func (m Model) frequent() (items []int32) {
 	for item, n := range m.customers {

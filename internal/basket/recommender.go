@@ -26,8 +26,8 @@ type Recommender struct {
 // NewRecommender returns a Recommender with default weights. The model and the log must be for the
 // same schema.
 func NewRecommender(m Model, l *Log, o Options) *Recommender {
-	return &Recommender{Options: o, Log: l, weights: defaultWeights,
-		signals: signals{model: m, items: l.Items}}
+	return &Recommender{Options: o, Log: l, weights: defaultWeights(true),
+		signals: signals{model: m, items: l.Items, customerScale: inverse(m.allCustomers())}}
 }
 
 // Weights returns the weights with which the next basket is predicted.
@@ -65,8 +65,9 @@ func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
 	s.setHistory(r.Log.customers[q.Customer], &r.Log.calendar)
 	if len(q.With) > 0 {
 		w = Weights{Related: 1 - PopularShare, Local: PopularShare / 2, Shared: PopularShare / 2}
-		s.setRelated(slices.Compact(slices.Sorted(slices.Values(q.With))),
-			func(int32) float32 { return 1 })
+		s.forItems(q.With)
+	} else {
+		s.forNextBasket(local)
 	}
 	s.mix(w.allowing(local), local)
 	if q.OnlyNew || !r.Repeats {

@@ -8,11 +8,13 @@ import (
 // Weights are the weights of a mixture's signals. Each signal sums to 1 over all items, unless it
 // is empty.
 type Weights struct {
-	// Own weights the customer's earlier purchases. If it is negative, those items rank last.
-	Own     float32
-	Related float32 // the item-to-item model
-	Local   float32 // recent popularity at this node
-	Shared  float32 // popularity at all nodes
+	// Own weights the customer's earlier purchases, adjusted for their items' recent demand. If it is
+	// negative, those items rank last.
+	Own      float32
+	BuyAgain float32 // the same purchases without the adjustment
+	Related  float32 // the item-to-item model
+	Local    float32 // recent popularity at this node
+	Shared   float32 // popularity at all nodes
 }
 
 // maxVoters limits the items of a customer that the item-to-item model reads, to those with the
@@ -24,27 +26,31 @@ type signals struct {
 	model  Model
 	items  *Items
 	recent *popularity
+	// customerScale converts model.customers to shares.
+	customerScale float64
 
-	owned        []int32   // the customer's items
-	baskets      int       // the number of the customer's baskets
-	own, related []float32 // by item; `own` is positive for exactly the owned items
-	// ownScale and relatedScale convert the two signals to shares.
-	ownScale, relatedScale float32
+	owned   []int32 // the customer's items
+	baskets int     // the number of the customer's baskets
+	// These are indexed by item. `bought` is positive for exactly the owned items, and `own` is valid
+	// only for them. Both are shares, whereas `related` must be multiplied by relatedScale.
+	bought, own, related []float32
+	relatedScale         float32
 
 	scores []float32 // by item; the result of mix
 	best   ranking
 }
 
-// setHistory computes the signals that depend on a customer's lines.
+// setHistory finds the items in a customer's lines, and their time-decayed shares.
 func (s *signals) setHistory(lines []line, c *calendar) {
 	for _, item := range s.owned {
-		s.own[item] = 0
+		s.bought[item] = 0
 	}
-	if n := s.items.Len(); len(s.own) < n {
-		s.own, s.related, s.scores = make([]float32, n), make([]float32, n), make([]float32, n)
+	if n := s.items.Len(); len(s.bought) < n {
+		s.bought, s.own = make([]float32, n), make([]float32, n)
+		s.related, s.scores = make([]float32, n), make([]float32, n)
 	}
 	s.owned, s.baskets = s.owned[:0], 0
-	time, newest, weight, total := math.NaN(), math.Inf(1), float32(0), 0.0
+	time, newest, weight := math.NaN(), math.Inf(1), float32(0)
 	for _, n := range slices.Backward(lines) {
 		if !n.bought {
 			continue
@@ -54,28 +60,64 @@ func (s *signals) setHistory(lines []line, c *calendar) {
 			time, newest, s.baskets = n.time, min(newest, age), s.baskets+1
 			weight = float32(max(decay(age-newest, ownHalfLife), 1e-9))
 		}
-		if s.own[n.item] == 0 {
+		if s.bought[n.item] == 0 {
 			s.owned = append(s.owned, n.item)
 		}
-		s.own[n.item], total = s.own[n.item]+weight, total+float64(weight)
+		s.bought[n.item] += weight
 	}
-	s.ownScale = float32(inverse(total))
-	s.best.reset(maxVoters)
-	for _, item := range s.owned {
-		if item < s.items.released {
-			s.best.offer(item, s.own[item])
-		}
-	}
-	// The square root keeps a weekly staple from drowning out the rest of the history.
-	s.setRelated(s.best.items, func(item int32) float32 {
-		return float32(math.Sqrt(float64(s.own[item])))
-	})
+	normalise(s.bought, s.owned)
 }
 
-func (s *signals) setRelated(items []int32, weight func(item int32) float32) {
-	clear(s.related)
+func normalise(scores []float32, items []int32) {
+	total := 0.0
 	for _, item := range items {
-		s.model.vote(s.related, item, weight(item))
+		total += float64(scores[item])
+	}
+	for _, item := range items {
+		scores[item] /= float32(total)
+	}
+}
+
+// forNextBasket derives the other signals from the history. Seasons end and items are delisted, so
+// both follow each item's recent demand. That includes the node's own sales if `local` is true.
+func (s *signals) forNextBasket(local bool) {
+	w, floor := Weights{Local: .7, Shared: .3}.allowing(local), 1/float64(s.items.released)
+	recent := float64(w.Local) * inverse(s.recent.total)
+	demand := func(item int32) float64 {
+		return floor + recent*s.recent.weights[item] + float64(w.Shared*s.model.share(item))
+	}
+	s.best.reset(maxVoters)
+	for _, item := range s.owned {
+		s.own[item] = s.bought[item] * float32(math.Sqrt(math.Sqrt(demand(item))))
+		if item < s.items.released {
+			s.best.offer(item, s.bought[item])
+		}
+	}
+	normalise(s.own, s.owned)
+	clear(s.related)
+	for _, item := range s.best.items {
+		// The square root keeps a weekly staple from drowning out the rest of the history.
+		s.model.vote(s.related, item, float32(math.Sqrt(float64(s.bought[item]))))
+	}
+	total := 0.0
+	for item, score := range s.related {
+		if score > 0 {
+			// The model reflects the item's share over the whole training period.
+			usual := floor + float64(s.model.customers[item])*s.customerScale
+			score *= float32(math.Sqrt(demand(int32(item)) / usual))
+			s.related[item], total = score, total+float64(score)
+		} else {
+			s.related[item] = 0
+		}
+	}
+	s.relatedScale = float32(inverse(total))
+}
+
+// forItems sets the item-to-item signal to the items that go with the given ones.
+func (s *signals) forItems(items []int32) {
+	clear(s.related)
+	for _, item := range slices.Compact(slices.Sorted(slices.Values(items))) {
+		s.model.vote(s.related, item, 1)
 	}
 	s.relatedScale = float32(inverse(clampAndSum(s.related)))
 }
@@ -83,12 +125,12 @@ func (s *signals) setRelated(items []int32, weight func(item int32) float32) {
 // demotion multiplies the scores of a customer's items if Weights.Own is negative.
 const demotion = 1e-9
 
-// withOwn adds the customer's own share of an item, which must be positive, to its other signals.
-func (w Weights) withOwn(others, own float32) float32 {
+// withOwn adds the customer's own shares of one of their items to its other signals.
+func (w Weights) withOwn(others, own, bought float32) float32 {
 	if w.Own < 0 {
 		return others * demotion
 	}
-	return others + w.Own*own
+	return others + w.Own*own + w.BuyAgain*bought
 }
 
 // mix computes the scores of all items. An item that the model lacks is eligible only if `local` is
@@ -110,7 +152,7 @@ func (s *signals) mix(w Weights, local bool) {
 		}
 	}
 	for _, item := range s.owned {
-		s.scores[item] = w.withOwn(s.scores[item], s.own[item]*s.ownScale)
+		s.scores[item] = w.withOwn(s.scores[item], s.own[item], s.bought[item])
 	}
 }
 

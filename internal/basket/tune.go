@@ -3,84 +3,107 @@ package basket
 import (
 	"math"
 	"slices"
+
+	"choir.example/internal/eval"
 )
 
 // mixture returns the weights that give popularity the share `popular` of the signals other than
 // the customer's own, and give the node the share `local` of the popularity.
 func mixture(own, popular, local float32) Weights {
-	return Weights{own, 1 - popular, popular * local, popular * (1 - local)}
+	return Weights{Own: own, Related: 1 - popular, Local: popular * local,
+		Shared: popular * (1 - local)}
 }
 
-// defaultWeights apply until validation baskets show that others are better.
-var defaultWeights = mixture(1, .25, .6)
+// defaultWeights returns the weights that apply until held-out baskets show that others are better.
+func defaultWeights(repeats bool) Weights {
+	if !repeats {
+		return mixture(-1, .2, .8)
+	}
+	return mixture(1.5, .2, .8)
+}
+
+// hasRepeats reports whether at least one in fifty purchases of returning customers is a repeat.
+// This also works in a log that has too few held-out baskets to choose weights.
+func (l *Log) hasRepeats() bool {
+	lastBuyer := slices.Repeat([]float64{math.NaN()}, l.Items.Len())
+	later, repeats := 0, 1 // a log without returning customers may yet have repeats
+	for customer, b := range l.baskets {
+		for item := range b.items {
+			if b.from > 0 && b.use != Test {
+				later++
+				if lastBuyer[item] == customer {
+					repeats++
+				}
+			}
+			lastBuyer[item] = customer
+		}
+	}
+	return 50*repeats >= later
+}
 
 // candidates returns the weights to choose from, starting with the default. Their extremes are
 // buy-again, popularity and the item-to-item model. No signal but the customer's own gets weight 0,
 // so that it can still rank the items that the others lack.
-func (o Options) candidates() []Weights {
-	all := []Weights{defaultWeights.allowing(o.Local)}
-	for _, own := range []float32{1, .3, 3, .1, 100, .03, 0, -1} {
-		for _, popular := range []float32{.25, .05, .5, .8, .99} {
-			for _, local := range []float32{.6, .99, .2} {
-				all = append(all, mixture(own, popular, local).allowing(o.Local))
+func (r *Recommender) candidates() []Weights {
+	all := []Weights{defaultWeights(r.Log.hasRepeats()).allowing(r.Local)}
+	for _, popular := range []float32{.2, .05, .5, .8, .99} {
+		for _, local := range []float32{.8, .99, .2} {
+			w := mixture(0, popular, local).allowing(r.Local)
+			for _, w.Own = range []float32{1.5, .5, 5, .15, 50, .05, .01, -1, 0} {
+				all = append(all, w)
 			}
+			w.BuyAgain = 100
+			all = append(all, w)
 		}
 	}
 	return all
 }
 
 // Tune chooses the weights on the log's held-out baskets.
-func (r *Recommender) Tune() {
-	folds := r.compare(r.heldOut())
-	r.weights = r.choose(folds[:], -1)
-}
+func (r *Recommender) Tune() { r.weights = r.compare(r.heldOut()).best(-1) }
 
 // foldCount is the number of groups of customers in cross-validation.
 const foldCount = 5
 
 func foldOf(customer float64) int { return int(math.Mod(customer, foldCount)) }
 
-// gains sums, for each candidate, its gain over the default on the baskets of one fold.
-type gains struct {
-	baskets       float64
-	sums, squares []float64
+// comparison holds each candidate's gain per basket over the first candidate, by fold.
+type comparison struct {
+	candidates []Weights
+	gains      [][foldCount]eval.Sample
 }
 
 // compare evaluates all candidates on the selected baskets.
-func (r *Recommender) compare(baskets selection) (folds [foldCount]gains) {
-	candidates := r.candidates()
-	for i := range folds {
-		folds[i] = gains{0, make([]float64, len(candidates)), make([]float64, len(candidates))}
-	}
+func (r *Recommender) compare(baskets selection) comparison {
+	c := comparison{candidates: r.candidates()}
+	c.gains = make([][foldCount]eval.Sample, len(c.candidates))
 	var list shortlist
 	r.replay(baskets, func(customer float64, t *target) {
 		list.fill(&r.signals, r.Options)
-		fold, base := &folds[foldOf(customer)], list.objective(candidates[0], t)
-		fold.baskets++
-		for i, w := range candidates {
-			gain := list.objective(w, t) - base
-			fold.sums[i], fold.squares[i] = fold.sums[i]+gain, fold.squares[i]+gain*gain
+		fold, base := foldOf(customer), list.objective(c.candidates[0], t)
+		for i, w := range c.candidates {
+			c.gains[i][fold].Add(list.objective(w, t) - base)
 		}
 	})
-	return folds
+	return c
 }
 
-// choose returns the best candidate on all folds except one. A gain counts only by what exceeds
+// best returns the best candidate on all folds except one. A gain counts only by what exceeds
 // zScore standard errors, because a small node would otherwise fit noise.
-func (r *Recommender) choose(folds []gains, except int) Weights {
+func (c comparison) best(except int) Weights {
 	const zScore = 1.5
-	best, bestGain := defaultWeights, 0.0
-	for i, w := range r.candidates() {
-		var n, sum, squares float64
-		for k, f := range folds {
+	best, bestGain := c.candidates[0], 0.0
+	for i, folds := range c.gains {
+		var s eval.Sample
+		for k, fold := range folds {
 			if k != except {
-				n, sum, squares = n+f.baskets, sum+f.sums[i], squares+f.squares[i]
+				s = s.Plus(fold)
 			}
 		}
-		// Dividing by n+1 keeps a few equal gains from having no variance.
-		gain := sum - zScore*math.Sqrt(max(squares-sum*sum/(n+1), 0))
+		// Adding 1 to the count keeps a few equal gains from having no variance.
+		gain := s.Sum - zScore*math.Sqrt(max(s.Squares-s.Sum*s.Sum/float64(s.Count+1), 0))
 		if gain > bestGain {
-			best, bestGain = w, gain
+			best, bestGain = c.candidates[i], gain
 		}
 	}
 	return best
@@ -95,8 +118,8 @@ type shortlist struct {
 }
 
 type shortlisted struct {
-	item                        int32
-	own, related, local, shared float32
+	item                                int32
+	own, bought, related, local, shared float32
 }
 
 func (e *shortlisted) others(w Weights) float32 {
@@ -105,8 +128,8 @@ func (e *shortlisted) others(w Weights) float32 {
 
 func (l *shortlist) fill(s *signals, o Options) {
 	l.items, l.owned, l.new = l.items[:0], l.owned[:0], l.new[:0]
-	for _, w := range []Weights{mixture(1, .05, .6), mixture(100, .5, .6), mixture(0, .99, .99),
-		mixture(.1, .99, .2)} {
+	for _, w := range []Weights{mixture(1, .05, .6), {BuyAgain: 100, Related: 1, Local: 1},
+		mixture(0, .99, .99), mixture(.1, .99, .2)} {
 		s.mix(w.allowing(o.Local), o.Local)
 		l.items = append(l.items, s.top(2*TopK)...)
 		s.exclude(s.owned)
@@ -116,13 +139,10 @@ func (l *shortlist) fill(s *signals, o Options) {
 		if slices.Contains(l.items[:i], item) {
 			continue
 		}
-		e := shortlisted{item: item, own: s.own[item] * s.ownScale,
+		e := shortlisted{item: item, own: s.own[item], bought: s.bought[item], shared: s.model.share(item),
 			related: s.related[item] * s.relatedScale,
 			local:   float32(s.recent.weights[item] * inverse(s.recent.total))}
-		if item < s.items.released {
-			e.shared = s.model.popularity[item]
-		}
-		if e.own == 0 {
+		if e.bought == 0 {
 			l.new = append(l.new, e)
 		} else if o.Repeats {
 			l.owned = append(l.owned, e)
@@ -140,7 +160,7 @@ func (l *shortlist) objective(w Weights, t *target) float64 {
 	onNew := t.ndcg(l.best.items, t.new)
 	for i := range l.owned {
 		e := &l.owned[i]
-		l.best.offer(e.item, w.withOwn(e.others(w), e.own))
+		l.best.offer(e.item, w.withOwn(e.others(w), e.own, e.bought))
 	}
 	return onNew + t.ndcg(l.best.items, t.all)
 }

@@ -16,7 +16,7 @@ func (d *Description) completeBaskets(b Basis) {
 		return
 	}
 	d.Repeats = d.Repeats || !b.hasKey("repeats")
-	if d.Personalise == nil && d.Publish != jobspec.PublishNone {
+	if d.Personalise == nil && d.Publish != jobspec.PublishNone && !d.Privacy.Protects() {
 		d.Personalise = new(true)
 	}
 	if d.Rounds == 1 { // the first round only finds the items whose pairs the second one counts
@@ -27,10 +27,19 @@ func (d *Description) completeBaskets(b Basis) {
 // defaultsToBaskets reports whether the schema or the starting release calls for the basket
 // recommender, and the job has no setting that needs a sequence model.
 func (d *Description) defaultsToBaskets(b Basis) bool {
-	sequence := d.Recommend != "" && d.Recommend != model.RecommendCounts || d.Recency != 0 ||
-		!d.HasDefaultSettings() || d.Privacy.Protects() || b.Sequences
+	sequence := b.Sequences || d.needsSequenceModel()
 	if b.Start != nil {
 		return !sequence && family.Part(b.Start.Family(b.Start.Architecture)).Baskets
 	}
 	return !sequence && d.Start == "" && b.Schema != nil && b.Schema.Baskets
+}
+
+// needsSequenceModel reports whether the job has a setting that the basket recommender rejects.
+func (d *Description) needsSequenceModel() bool {
+	named := d.Recommend != "" && d.Recommend != model.RecommendCounts || d.Recency != 0
+	gradients := !d.HasDefaultSettings() || d.Privacy.Protects() || d.Privacy.Clip != 0 ||
+		d.Robust.Rule != "" || d.Compression.Bits != 0 || d.StopEarly.Patience > 0 ||
+		d.Release == ReleaseBest
+	variants := d.Prune > 0 || !isUnspecified(d.Student) && d.Student.Name != jobspec.NoStudent
+	return named || gradients || variants || d.Validation != "" || d.Public != ""
 }

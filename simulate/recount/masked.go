@@ -193,7 +193,10 @@ func (k *Collector) updates(
 			own := round
 			// If nodes send counts, such as tree histograms, an update does not store the weight
 			// that the node announced. Derive that weight from the update's number of rows.
-			if round.Tally != nil {
+			// Basket counts lack that number, and their sum does not depend on the weight.
+			if job.Declared.Family.Baskets && round.Tally != nil {
+				own = round.SetPublicWeight(&p.Update, int64(r.fixed.Unit), false)
+			} else if round.Tally != nil {
 				own = round.SetCoarseWeight(&p.Update)
 			}
 			updates[name], err = own.NewPending(&p.Update, seeds.Derive("choir/node/v1", seed, name,

@@ -82,7 +82,8 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	if spec.GateAnswers && gate.HasDistance(j.Schema) {
 		j.compared = len(j.Declared.Variants(spec))
 	}
-	if err := cmp.Or(j.checkParts(spec), j.Declared.CheckCohort(spec)); err != nil {
+	if err := cmp.Or(j.checkParts(spec), j.checkBaskets(spec),
+		j.Declared.CheckCohort(spec)); err != nil {
 		return j, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
 	return j, nil
@@ -94,14 +95,6 @@ func IsQuery(spec *choirv1.JobSpec) bool { return len(spec.GetQuery()) > 0 }
 // checkParts returns an error if one of the job's settings needs a capability that the job's model
 // family, privacy protection or update encoding does not provide.
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
-	switch f := j.Declared.Family; {
-	case f.Baskets && len(spec.Validation) > 0:
-		return setting.Errorf("validation", " does not apply to %s, which nodes evaluate on their "+
-			"own purchases; remove it, or %s", f.Name, f.Instead)
-	case f.Baskets && (spec.Patience > 0 || ReleasesBest(spec)):
-		return setting.Errorf("stop_early", " and release: best do not apply to %s, which always takes "+
-			"two rounds; remove them", f.Name)
-	}
 	return capability.Check(append(j.Declared.Evaluated(spec),
 		familyOf(spec, j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
 		capability.Setting("imported", spec.Imported, capability.Trainer),
@@ -113,6 +106,26 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 			capability.Compression),
 		capability.Setting("validation", len(spec.Validation) > 0, capability.Native),
 		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
+}
+
+// checkBaskets rejects the settings that evaluate a basket recommender without a node's purchases,
+// or before its last round.
+func (j Job) checkBaskets(spec *choirv1.JobSpec) error {
+	var key string
+	switch {
+	case !j.Declared.Family.Baskets:
+		return nil
+	case len(spec.Validation) > 0:
+		key = "validation"
+	case spec.Patience > 0:
+		key = "stop_early"
+	case ReleasesBest(spec):
+		key = "release"
+	default:
+		return nil
+	}
+	return setting.At(key, &capability.ConflictError{Part: capability.Part{Key: key},
+		Other: j.Declared.Family, Missing: "a model that is evaluated row by row"})
 }
 
 // WithSteps returns a copy of the job that compresses updates with the given quantisation steps.

@@ -32,6 +32,9 @@ func Of(j jobspec.Job) Cost {
 	} else {
 		c.Down -= 4 * int64(j.Network.Frozen())
 	}
+	if j.Declared.Family.Baskets {
+		c.Up = 3 * int64(j.ShapeIn(2).Vectors[0]) // each count has at most 23 bits
+	}
 	if j.Masks().On {
 		c.Up, c.UpperBound = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).TypicalBytes(), false
 	}

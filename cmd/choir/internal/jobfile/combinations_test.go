@@ -28,6 +28,7 @@ var (
 		{"recurrent network", "architecture: {loss: softmax, layers: [{kind: embedding, rows: [4], " +
 			"dim: 2}, {kind: lstm, units: 2}, {kind: dense, units: 4}]}"},
 		{"trees", trees},
+		{"baskets", "recommend: baskets"},
 		{"counts", "recommend: counts"},
 		{"counts and network", "recommend: both"},
 		{"external", "architecture: {name: external, model: start.safetensors}"},

@@ -1,0 +1,100 @@
+package basket
+
+import (
+	"math"
+	"reflect"
+	"slices"
+	"testing"
+)
+
+// mean returns one of the sums of outcomes, divided by their number.
+func mean(outcomes []Outcome, sum int) float64 {
+	return float64(Sum(outcomes).Sums[sum]) / SumUnit / float64(len(outcomes))
+}
+
+func TestOneModelServesShopsWithAndWithoutRepeats(t *testing.T) {
+	s := catalogue(t, 400)
+	grocer, bookshop := logOf(s, shop(1, 150, true)), logOf(s, shop(2, 150, false))
+	m := Fit(grocer, bookshop)
+	for name, l := range map[string]*Log{"grocer": grocer, "bookshop": bookshop} {
+		o := NewRecommender(m, l, allowAll).Validate()
+		best := max(mean(o, SumBuyAgain), mean(o, SumPopular))
+		if mean(o, SumServed) < best || mean(o, SumNewServed) < 3*mean(o, SumNewPopular) {
+			t.Errorf("%s: the sums are %v, want the mixture to beat the baselines", name, Sum(o).Sums)
+		}
+	}
+}
+
+// Customers buy their staples only in the first weeks. The default weights expect repeats, and only
+// the held-out baskets show that there are none now.
+func TestTuneFollowsHeldOutBaskets(t *testing.T) {
+	early := slices.DeleteFunc(shop(1, 150, true), func(s sale) bool { return s.day > 40 })
+	l := logOf(catalogue(t, 400), append(early, shop(1, 150, false)...))
+	r := NewRecommender(Fit(l), l, allowAll)
+	r.Tune()
+	if w := r.Weights(); !l.hasRepeats() || w.Own > .1 || w.BuyAgain > 0 {
+		t.Errorf("the weights are %+v, want almost none on earlier purchases", w)
+	}
+}
+
+func TestFederationHelpsASmallShop(t *testing.T) {
+	s := catalogue(t, 400)
+	small := logOf(s, shop(1, 25, false))
+	alone := NewRecommender(Fit(small), small, allowAll).Validate()
+	federated := NewRecommender(Fit(small, logOf(s, shop(2, 300, false))), small, allowAll).Validate()
+	if a, f := mean(alone, SumNewServed), mean(federated, SumNewServed); f < 1.5*a {
+		t.Errorf("NDCG on new items is %.3f federated and %.3f alone", f, a)
+	}
+}
+
+// The evaluation of a basket must equal that of a request made just before it.
+func TestEvaluationEqualsEarlierPrediction(t *testing.T) {
+	s, sales := catalogue(t, 400), shop(1, 100, true)
+	before, after := logOf(s, sales), logOf(s, sales)
+	served := NewRecommender(Fit(before), before, allowAll)
+	served.Tune()
+	list, _ := served.Recommend(Query{Customer: 1007, K: 11})
+	for _, rank := range []int{1, 6, 10} {
+		after.Add(s, sale{customer: 1007, day: 200, item: float64(list[rank])}.row(), Test)
+	}
+	for c := range 50 { // these sales would make the missed item popular
+		after.Add(s, sale{customer: float64(2000 + c), day: 200, item: float64(list[10])}.row(), Test)
+	}
+	r := NewRecommender(Fit(before), after, allowAll)
+	r.Tune()
+	want := (1/math.Log2(3) + 1/math.Log2(8)) / (1 + 1/math.Log2(3) + .5)
+	got := r.Test(100)
+	if len(got) != 51 || math.Abs(got[0].Served-want) > 1e-5 || got[0].Short || !got[1].Short {
+		t.Errorf("%d outcomes begin with %+v, want NDCG %v", len(got), got[:2], want)
+	}
+	if n := len(r.Test(20)); n != 20 {
+		t.Errorf("a sample has %d baskets, want 20", n)
+	}
+}
+
+func TestHeldOutBasketsAreNotCounted(t *testing.T) {
+	s, sales := catalogue(t, 400), shop(1, 100, true)
+	l := logOf(s, sales)
+	cutoff, changed := l.cutoff(), 0
+	for i, one := range sales {
+		if one.row()[1] >= cutoff {
+			sales[i].item, changed = 1, changed+1
+		}
+	}
+	if changed < len(sales)/10 || !reflect.DeepEqual(Fit(l), Fit(logOf(s, sales))) {
+		t.Errorf("the model depends on the %d held-out rows, or they are too few", changed)
+	}
+}
+
+func TestItemsQueryMatchesTheModelAlone(t *testing.T) {
+	l := logOf(catalogue(t, 400), shop(1, 200, false))
+	m, scores := Fit(l), make([]float32, 401)
+	m.Related(scores, []int32{41, 42})
+	got, shares := NewRecommender(m, l, Options{}).Recommend(Query{With: []int32{42, 41, 42}, K: 10})
+	for i, item := range got {
+		want := float64(scores[item] / (1 - scores[41] - scores[42]))
+		if item < 43 || item > 80 || math.Abs(shares[i]-want) > 1e-5 {
+			t.Errorf("item %d has share %v, want an item of the same taste with %v", item, shares[i], want)
+		}
+	}
+}
