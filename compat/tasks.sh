@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What releases from eccf927 on store beyond open.sh: every kind of label, a private job with its ledgers, an officer's
 # approval, feedback, a rollback, and a cluster backup.
-#   tasks.sh make BINARY FIXTURE.tar.gz   writes the fixture, from examples/shop
+#   tasks.sh make BINARY FIXTURE.tar.gz   writes the fixture, from examples/shop and compat/recommend
 #   tasks.sh open BINARY FIXTURE.tar.gz   prints what fell short; exit 0 if everything opened
 set -u
 [[ $# = 3 && $1 =~ ^(make|open)$ ]] || { echo "usage: tasks.sh make|open BINARY FIXTURE.tar.gz" >&2; exit 2; }
@@ -39,9 +39,11 @@ make_fixture() {
   "$choir" credential request officer --name officer --context officer --out officer.request
   "$choir" credential create officer --request officer.request --root-key root.key --out officer.certificate
   "$choir" credential install officer.certificate --context officer --from context
-  local i=0 j
+  local i=0 j from
   for j in "${jobs[@]}"; do
-    i=$((i + 1)); cp -r "$examples/${j/private/risk}" "$j"; rm "$j/README.md"
+    from=$examples/${j/private/risk}
+    [ "$j" != recommend ] || from=$here/recommend # a sequence model, which every release can train
+    i=$((i + 1)); cp -r "$from" "$j"; rm -f "$j/README.md"
     printf 'name: %s\ndir: node\nhttp: 127.0.0.1:869%s\nhealth: 127.0.0.1:969%s\n' "$j" $i $i >"$j/node.yaml"
     sed -i -E "s/^name: .*/name: $j/; s/^minimum_cohort.*/minimum_cohort: 1/; s/^rounds: [0-9]{2}.*/rounds: 3/" "$j/job.yaml"
     sed -i 's/buckets: 8192/buckets: 512/' "$j/schema.yaml"

@@ -1,8 +1,11 @@
-# One row per order line. The node derives the history column from its own rows.
+# One row per order line. Files omit the history column; requests use it to list items.
 name: purchases
 unit: purchase
 label: item
+baskets: true         # the rows of an order form a set
+grow: true            # imports may contain new items
 columns:
+  - {name: order, group: true}
   - {name: customer, kind: id, hashed: true, owner: true, required: true}
   - {name: at, kind: time, required: true}
   - {name: history, kind: sequence, length: 20, max: 40, of: item, by: customer}
