@@ -52,6 +52,7 @@ type File struct {
 	source   Source
 	table    *table
 	calendar *calendar
+	rows     []timedRow // oldest first
 	nodes    []string
 	periods  []Batch // non-empty periods, oldest first
 	// first is the index of the first period whose predictions are evaluated. Earlier periods are
@@ -105,6 +106,7 @@ func Read(s Source) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+	f.rows = rows
 	return f, f.splitPeriods(rows, nodes)
 }
 

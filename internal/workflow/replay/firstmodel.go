@@ -15,6 +15,7 @@ import (
 // retrained.
 type firstModel struct {
 	*predict.Release
+	model   *model.Model
 	repeats bool // the model also recommends items that a customer already has
 }
 
@@ -46,7 +47,7 @@ func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel
 	if err != nil {
 		return nil, err
 	}
-	return &firstModel{release, m.Network.Repeats()}, nil
+	return &firstModel{release, m, m.Network.Repeats()}, nil
 }
 
 func (m *firstModel) predict(t *table, queries []query) ([]prediction, error) {

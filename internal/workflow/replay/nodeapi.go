@@ -196,12 +196,7 @@ func (t *table) inputs(queries []query) (all []inference.Tensor) {
 		if i == t.label {
 			continue
 		}
-		add(name, func(q query) any {
-			if q.Row[i] == "" {
-				return nil
-			}
-			return q.Row[i]
-		})
+		add(name, func(q query) any { return q.value(i) })
 	}
 	if t.history != nil {
 		add(t.history.Name, func(q query) any { return q.history(t) })

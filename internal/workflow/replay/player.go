@@ -27,6 +27,7 @@ type Player struct {
 	first    *firstModel
 	firstRun Activity // the job's first run
 	periods  []*Period
+	orders   []*orders // by node; nil unless the model is a basket recommender
 }
 
 // NewPlayer starts a fleet with the named nodes. The caller must close the player.
@@ -38,8 +39,15 @@ func NewPlayer(
 		return nil, err
 	}
 	s.calibration = jobspec.Declare(c.Job.Spec).Privacy.Protects() && eval.HasMeanRatio(schema)
-	f, err := StartFleet(ctx, schema, nodes, c)
-	return &Player{Fleet: f, scorer: s}, err
+	s.baskets = c.trainsBaskets()
+	p := &Player{scorer: s}
+	if s.baskets {
+		for range nodes {
+			p.orders = append(p.orders, newOrders(schema))
+		}
+	}
+	p.Fleet, err = StartFleet(ctx, schema, nodes, c)
+	return p, err
 }
 
 // ErrNoRelease is returned when training on the rows before the first scored period produces no
@@ -55,7 +63,11 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 				return err
 			}
 			p.scorer.observe(p.table.labels(batch.arriving(node)))
-			p.Members[node].customers.queries(p.table, rows)
+			if !p.scorer.baskets {
+				p.Members[node].customers.queries(p.table, rows)
+			} else if _, err := p.orders[node].add(p.table, rows); err != nil {
+				return err
+			}
 		}
 	}
 	if p.firstRun, err = p.Submit(ctx); err != nil {
@@ -78,16 +90,10 @@ func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period,
 	scored := &Period{Name: batch.Name, x: batch.x}
 	var arrived []string
 	for node, rows := range batch.Rows {
-		labels, queries := p.table.labels(rows), p.Members[node].customers.queries(p.table, rows)
-		served, pending, err := p.predict(ctx, node, queries, p.first.repeats)
+		pending, err := p.score(ctx, node, rows, feedback, &scored.Scores)
 		if err != nil {
 			return nil, err
 		}
-		first, err := p.first.predict(p.table, queries)
-		if err != nil {
-			return nil, err
-		}
-		scored.add(p.scorer, queries, labels, served, first)
 		if feedback {
 			err = p.sendFeedback(ctx, node, pending)
 		} else {
@@ -102,4 +108,27 @@ func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period,
 	scored.summarise(p.scorer)
 	p.periods = append(p.periods, scored)
 	return scored, nil
+}
+
+// score scores the predictions for the rows that a node is about to receive. If feedback is true,
+// its result is the feedback that delivers those rows.
+func (p *Player) score(
+	ctx context.Context, node int, rows []Row, feedback bool, into *Scores,
+) ([]pendingFeedback, error) {
+	if p.scorer.baskets {
+		if err := p.scoreBaskets(ctx, node, rows, into); err != nil || !feedback {
+			return nil, err
+		}
+	}
+	queries := p.Members[node].customers.queries(p.table, rows)
+	served, pending, err := p.predict(ctx, node, queries, p.first.repeats)
+	if err != nil || p.scorer.baskets { // its predictions for single rows only carry the feedback
+		return pending, err
+	}
+	first, err := p.first.predict(p.table, queries)
+	if err != nil {
+		return nil, err
+	}
+	into.add(p.scorer, queries, p.table.labels(rows), served, first)
+	return pending, nil
 }

@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"time"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -43,11 +44,18 @@ type Config struct {
 	OnUpload func(node string)
 }
 
+func (c Config) trainsBaskets() bool { return jobspec.Declare(c.Job.Spec).Family.Baskets }
+
 // Run replays a whole file. It removes the nodes' directories before it returns.
 func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
 	if c.Feedback && f.source.Schema.LabelDelay != "" {
 		return nil, usererr.Usage("--feedback cannot be used with a label delay, because nodes keep "+
 			"their predictions for only a day", "omit --feedback")
+	}
+	if c.trainsBaskets() {
+		if f, err = f.byCustomer(); err != nil {
+			return nil, err
+		}
 	}
 	p, err := NewPlayer(ctx, f.table.schema, f.nodes, c)
 	if err != nil {

@@ -27,6 +27,9 @@ func (r *Result) Summary() string {
 
 // BaselineDescription describes what the baseline predicts.
 func (r *Result) BaselineDescription() string {
+	if r.Baskets != nil {
+		return "the node's recent best sellers (popularity), or the customer's own purchases (buy-again)"
+	}
 	if r.kind == schemas.ID {
 		return "the most popular items so far"
 	}
@@ -86,7 +89,7 @@ func (r *Result) MetricTitles() (titles []string) {
 // baseline), with its name and metrics.
 func (r *Result) MetricRows() (lines [][]string) {
 	for i, of := range r.bySource() {
-		line := []string{sourceNames[i]}
+		line := []string{r.Sources()[i]}
 		for _, f := range r.metrics {
 			line = append(line, of.format(f.key))
 		}
@@ -95,12 +98,19 @@ func (r *Result) MetricRows() (lines [][]string) {
 	return lines
 }
 
-var sourceNames = [3]string{"served", "first model", "baseline"}
+// Sources returns the names of the sources of predictions.
+func (s *Scores) Sources() []string {
+	if s.Baskets != nil {
+		return []string{"served", "first model", "popularity", "buy-again"}
+	}
+	return []string{"served", "first model", "baseline"}
+}
 
-func (s *Scores) bySource() [3]Metrics { return [3]Metrics{s.Served, s.First, s.Baseline} }
+func (s *Scores) bySource() []Metrics {
+	return []Metrics{s.Served, s.First, s.Baseline, s.BuyAgain}[:len(s.Sources())]
+}
 
-// Formatted returns the given metric, formatted for display, for the served model, the first model
-// and the baseline.
+// Formatted returns the given metric, formatted for display, for each of the Sources.
 func (s *Scores) Formatted(metric string) (texts []string) {
 	for _, of := range s.bySource() {
 		texts = append(texts, of.format(metric))
@@ -134,14 +144,14 @@ func (r *Result) WriteHTML(w io.Writer) error {
 // chart plots a metric by period. Each release is marked at the first period in which it could be
 // served.
 func (r *Result) chart(f metric) plot.Chart {
-	c := plot.Chart{Title: f.title + " by period", XLabel: r.axisLabel, Lines: make([]plot.Line, 3),
-		Ticks: plot.Ticks{Name: "new release"}}
+	c := plot.Chart{Title: f.title + " by period", XLabel: r.axisLabel,
+		Lines: make([]plot.Line, len(r.Sources())), Ticks: plot.Ticks{Name: "new release"}}
 	previous := r.FirstRun
 	for _, p := range r.Periods {
 		for i, of := range p.bySource() {
 			l := &c.Lines[i]
 			if y, known := of[f.key]; known {
-				l.Name, l.X, l.Y = sourceNames[i], append(l.X, p.x), append(l.Y, y)
+				l.Name, l.X, l.Y = r.Sources()[i], append(l.X, p.x), append(l.Y, y)
 			}
 		}
 		if previous.Release > 0 {

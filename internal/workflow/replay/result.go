@@ -1,6 +1,9 @@
 package replay
 
-import "choir.example/internal/data/schemas"
+import (
+	"choir.example/internal/basket"
+	"choir.example/internal/data/schemas"
+)
 
 // Result is the outcome of a replay. Scripts depend on its JSON encoding.
 type Result struct {
@@ -50,8 +53,12 @@ type Scores struct {
 	Served   Metrics `json:"served"`
 	First    Metrics `json:"first_model"`
 	Baseline Metrics `json:"trivial"`
+	// Only a basket recommender has these two. Its Baseline is recent popularity.
+	BuyAgain Metrics       `json:"buy_again,omitzero"`
+	Baskets  *BasketCounts `json:"baskets,omitempty"`
 
-	served, first, baseline []rowScore
+	served, first, baseline     []rowScore
+	servedBaskets, firstBaskets []basket.Outcome
 }
 
 // ServedValues returns the served prediction for each row, for a numeric or boolean label.
@@ -65,6 +72,7 @@ func (s *Scores) ServedValues() (values []float64) {
 // add scores the predictions of the served model, the first model and the baseline for some rows,
 // and appends the scores to s.
 func (s *Scores) add(by *scorer, queries []query, labels []string, served, first []prediction) {
+	s.Rows += len(labels)
 	for i, label := range labels {
 		if by.excludes(queries[i], label) {
 			s.Repeated++
@@ -78,7 +86,10 @@ func (s *Scores) add(by *scorer, queries []query, labels []string, served, first
 
 // summarise computes the metrics.
 func (s *Scores) summarise(by *scorer) {
-	s.Rows = len(s.served) + s.Repeated
+	if by.baskets {
+		s.summariseBaskets()
+		return
+	}
 	s.Served, s.First = by.metrics(s.served), by.metrics(s.first)
 	s.Baseline = by.metrics(s.baseline)
 }
@@ -93,7 +104,9 @@ func (p *Player) result(f *File, c Config) *Result {
 	r.addActivity(p.firstRun)
 	for _, one := range p.periods {
 		r.addActivity(one.Activity)
-		r.Repeated += one.Repeated
+		r.Rows, r.Repeated = r.Rows+one.Rows, r.Repeated+one.Repeated
+		r.servedBaskets = append(r.servedBaskets, one.servedBaskets...)
+		r.firstBaskets = append(r.firstBaskets, one.firstBaskets...)
 		r.served = append(r.served, one.served...)
 		r.first = append(r.first, one.first...)
 		r.baseline = append(r.baseline, one.baseline...)

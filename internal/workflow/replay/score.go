@@ -94,6 +94,7 @@ type scorer struct {
 	counts      map[string]float64 // occurrences of each class or item
 	classes     []string           // the classes or items seen so far, the most frequent first
 	calibration bool               // also report the ratio of mean prediction to mean label
+	baskets     bool               // the model is a basket recommender
 	repeats     bool               // the recommender may recommend items that a customer already has
 }
 
@@ -114,6 +115,9 @@ func newScorer(s *schemas.Schema) (*scorer, error) {
 // reported returns the metrics to report for this kind of label. If s.calibration is set, they
 // include the ratio of the mean prediction to the mean label.
 func (s *scorer) reported() []metric {
+	if s.baskets {
+		return basketMetrics
+	}
 	if s.calibration {
 		return append(slices.Clip(metricsByKind[s.kind]), ratio)
 	}

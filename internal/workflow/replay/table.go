@@ -21,6 +21,14 @@ type table struct {
 // Row holds one string for each column of a table, in canonical form. A missing value is "".
 type Row []string
 
+// value returns field i as a request's input, which is nil if the value is missing.
+func (r Row) value(i int) any {
+	if r[i] == "" {
+		return nil
+	}
+	return r[i]
+}
+
 func newTable(s *schemas.Schema) *table {
 	t := &table{schema: s}
 	if s.LabelColumn().Kind == schemas.ID {

@@ -30,7 +30,7 @@ type replayCommand struct {
 	Feedback bool   `help:"After a period is evaluated, send its outcomes to the nodes as feedback on their predictions, instead of importing its rows."`
 	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by." placeholder:"N"`
 	NodesBy  string `help:"The column that assigns each row to a node, such as the shop. Default: rows are assigned at random." placeholder:"COLUMN"`
-	Model    string `help:"Model to train with default settings: network, trees, or counts (for recommenders). Default: network." enum:"network,trees,counts," default:""`
+	Model    string `help:"Model to train with default settings: network, trees, or counts (for recommenders). Default: the basket recommender for a purchase log, and otherwise network." enum:"network,trees,counts," default:""`
 	Job      string `help:"Train with this job file instead of --model. The job runs after each period, regardless of its 'every' setting." placeholder:"FILE" type:"path"`
 	Schema   string `help:"Use this schema. Default: the schema of --job, or one inferred from the whole file." placeholder:"FILE" type:"path"`
 	Seed     uint64 `help:"Random seed for assigning rows to nodes and for training." placeholder:"N"`
@@ -171,6 +171,14 @@ func (c *replayCommand) job(
 	if c.Job == "" {
 		text := "name: replay\nschema: " + rowsfile.SchemaFile + "\nevery: 24h\n"
 		switch c.Model {
+		case "network":
+			schema, err := rowsfile.ReadTableSchema(out.Path(rowsfile.SchemaFile))
+			if err != nil {
+				return nil, err
+			}
+			if schema.Baskets {
+				text += "recommend: neural\n"
+			}
 		case "trees":
 			text += "architecture: {name: trees}\n"
 		case "counts":
@@ -251,6 +259,9 @@ func printReplay(w io.Writer, r *replay.Result) error {
 	}
 	if err := table.Print(w, ""); err != nil {
 		return err
+	}
+	if r.Baskets != nil {
+		fmt.Fprintf(w, "\n%v\n", r.Baskets)
 	}
 	if warning := r.CalibrationWarning(); warning != "" {
 		fmt.Fprintf(w, "\n%s\n", warning)

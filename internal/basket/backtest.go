@@ -1,0 +1,78 @@
+package basket
+
+import "slices"
+
+// Later is a basket that a recommender has not seen. It names its items, so that it can be scored
+// with another log than the one it came from.
+type Later struct {
+	Customer float64
+	Items    []string
+}
+
+// TakeTest returns the baskets that consist of Test rows, and then turns all Test rows into Train
+// rows. An order whose rows are added between several calls is therefore returned only once.
+func (l *Log) TakeTest() (later []Later) {
+	for customer, b := range l.baskets {
+		if b.use == Test {
+			later = append(later, Later{customer, l.Items.namesOf(slices.Collect(b.items))})
+		}
+	}
+	for _, lines := range l.customers {
+		for i := range lines {
+			if lines[i].use == Test {
+				lines[i].use = Train
+			}
+		}
+	}
+	return later
+}
+
+func (c *Items) namesOf(ids []int32) (names []string) {
+	for _, id := range ids {
+		names = append(names, c.Name(id))
+	}
+	return names
+}
+
+func (c *Items) addAll(names []string) (ids []int32) {
+	for _, name := range names {
+		ids = append(ids, c.add(name))
+	}
+	return ids
+}
+
+// Backtest evaluates two predictions of a basket that follows the whole log: r's own, and a given
+// one. That consists of two lists of at most TopK items, without and with Query.OnlyNew. Without
+// Options.Repeats, ok is false if the basket has no new item.
+func (r *Recommender) Backtest(b Later, all, onlyNew []string) (own, given Outcome, ok bool) {
+	l := r.Log
+	// Unknown items get ids. Neither r nor a baseline recommends them, because they have no sales.
+	allIDs, newIDs := l.Items.addAll(all), l.Items.addAll(onlyNew)
+	var bought basket
+	for _, item := range l.Items.addAll(b.Items) {
+		bought.lines = append(bought.lines, line{item: item, bought: true})
+	}
+	l.settle()
+	r.signals.recent = &l.recent
+	r.signals.setHistory(l.customers[b.Customer], &l.calendar)
+	t := &target{has: make([]bool, l.Items.Len())}
+	t.set(bought, r.signals.own, r.Repeats)
+	own = r.measure(b.Customer, t, r.weights)
+	given, ok = own, t.all > 0
+	given.Served = t.ndcg(allIDs, t.all)
+	t.set(bought, r.signals.own, false)
+	given.ServedNew = t.ndcg(newIDs, t.new)
+	return own, given, ok
+}
+
+// Baselines returns the outcomes that serving each baseline would have had. Among new items,
+// buy-again ranks by popularity.
+func Baselines(outcomes []Outcome) (popular, buyAgain []Outcome) {
+	for _, o := range outcomes {
+		o.Served, o.ServedNew = o.Popular, o.PopularNew
+		popular = append(popular, o)
+		o.Served = o.BuyAgain
+		buyAgain = append(buyAgain, o)
+	}
+	return popular, buyAgain
+}
