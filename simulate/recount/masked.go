@@ -199,6 +199,11 @@ func (k *Collector) updates(
 			} else if round.Tally != nil {
 				own = round.SetCoarseWeight(&p.Update)
 			}
+			// A basket recommender's counts do not give that number. Their sum is the same for all
+			// weights up to the round's unit.
+			if round.Tally != nil && job.Declared.Family.Baskets {
+				own = round.SetPublicWeight(&p.Update, r.fixed.Unit, r.fixed.Unit < fedavg.MaxWeight)
+			}
 			updates[name], err = own.NewPending(&p.Update, seeds.Derive("choir/node/v1", seed, name,
 				a.round))
 		}
