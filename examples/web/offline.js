@@ -2,7 +2,7 @@
 
 // Change the version with any file. Browsers then fetch all files again, so they always fit each other.
 const prefix = "gift-shelf-";
-const version = `${prefix}1`;
+const version = `${prefix}2`;
 
 const files = [
   "./",
@@ -13,7 +13,7 @@ const files = [
   "node_modules/choir/request.js",
   "node_modules/choir/wasm_exec.js",
   "node_modules/choir/choir.wasm",
-  "models/recommend-int8.safetensors",
+  "models/recommend-float32.safetensors",
   "models/recommend-items.txt",
   "models/questions-int8.safetensors",
 ];

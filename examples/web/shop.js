@@ -105,7 +105,7 @@ async function store() {
 
 try {
   const [recommender, questions, names] = await Promise.all([
-    load("models/recommend-int8.safetensors"),
+    load("models/recommend-float32.safetensors"),
     load("models/questions-int8.safetensors"),
     itemNames(),
   ]);

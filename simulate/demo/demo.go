@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"choir.example/coordinator"
+	"choir.example/internal/basket"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/reasons/reasonpb"
@@ -138,8 +139,14 @@ func newDemo(cfg DemoConfig) (*demo, error) {
 			Report: cfg.Report, About: about, names: from.names},
 	}
 	d.cfg.Log = d.lastWarning.Watch(cfg.Log)
+	split := datasets.Split
+	if from.schema.Baskets {
+		// As in a job file, one round means two, because the first counts no pairs.
+		d.cfg.Rounds = max(cfg.Rounds, basket.Rounds)
+		split, d.spec.Rounds = splitByDate, d.cfg.Rounds
+	}
 	for _, p := range partition.Rows(from.rows, from.owners, cfg.Nodes, cfg.Seed) {
-		d.parts = append(d.parts, datasets.Split(from.schema, p, cfg.Seed))
+		d.parts = append(d.parts, split(from.schema, p, cfg.Seed))
 	}
 	if cfg.Kill {
 		d.kill = federation.NewLeaderKill(d.spec.Name, max(1, cfg.Rounds/2), d.net, time.Now)
@@ -304,6 +311,9 @@ func (d *demo) reportProgress(s *choirv1.JobStatus) {
 			stage = "evaluating the variants"
 		case s.Round == d.cfg.Rounds:
 			stage = "distilling and quantising"
+			if d.schema.Baskets {
+				stage = "preparing the release"
+			}
 		case s.Round > 0 || r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN:
 			stage = "training"
 		}
@@ -341,14 +351,20 @@ func (d *demo) trainAll(ctx context.Context) error {
 	return g.Wait()
 }
 
+const pooledName = "all rows (pooled)"
+
 // baselines trains the local models and the pooled model, and adds their metrics to the result.
 func (d *demo) baselines(ctx context.Context) error {
+	if d.schema.Baskets {
+		d.result.Trained = d.basketBaselines()
+		return nil
+	}
 	local, central, err := d.description.baselines(ctx, d.unprotectedSpec, d.schema, d.parts)
 	if err != nil {
 		return err
 	}
 	local.Key, local.Name = "local_mean", d.result.Alone()
-	central.Key, central.Name = "central", "all rows (pooled)"
+	central.Key, central.Name = "central", pooledName
 	d.result.Trained = append(d.result.Trained, local, central)
 	return nil
 }

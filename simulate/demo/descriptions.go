@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
+	"choir.example/internal/basket"
 	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
@@ -15,8 +16,7 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// Description defines a demo: its data, its model and its example prediction. The code that runs
-// demos is generic, with no special cases for individual demos.
+// Description defines a demo: its data, its model and its example prediction.
 type Description struct {
 	Name   string // name of the demo, its job and its model
 	About  string // one-line description
@@ -69,22 +69,25 @@ var descriptions = []*Description{
 	},
 	{
 		Name: "recommend", About: "Which of 3,659 gifts will a customer buy next? 9 shops.",
-		Nodes: 9, Rounds: 4, read: purchases,
+		Nodes: 9, Rounds: basket.Rounds, read: purchases,
 		job: job("recommend", fedavg.Settings{
 			Architecture: model.Architecture{Name: "next-item"},
-			Head:         model.Head{Recommend: model.RecommendBoth},
-			Local: fedavg.LocalSettings{Batch: 128, Negatives: 256, LearningRate: .003,
-				Optimiser: model.Optimiser{Kind: "adam"}},
-		}, func(*choirv1.JobSpec) {}),
-		metrics:       []Figure{{Key: "ndcg@10", Title: "NDCG@10"}, {Key: "hr@10", Title: "HR@10"}},
+			Head:         model.Head{Recommend: model.RecommendBaskets, Repeats: true},
+		}, func(spec *choirv1.JobSpec) {
+			spec.Protocol, spec.Personalise = protocol.Baskets.Version(), true
+		}),
+		metrics: []Figure{{Key: "ndcg@10", Title: "NDCG@10"}, {Key: "new_ndcg@10", Title: "new items"},
+			{Key: "short_ndcg@10", Title: "short history"}, {Key: "hr@10", Title: "HR@10"}},
 		localTestOnly: true,
 		request:       `{"inputs":[{"name":"history","datatype":"BYTES","shape":[1],"data":["622"]}]}`,
 		Rows:          "the purchases", Owner: "shop", sums: "summed totals",
-		predictionName: "after a green teacup, the top recommendation is",
-		Smaller:        "a quarter of the customers; choir simulate run next-item uses all of them",
-		Explained: "HR@10 is the fraction of purchases that were among the ten recommended items. " +
-			"NDCG@10 also gives more weight to higher ranks. Cross entropy measures the error of the " +
-			"predicted probabilities, in nats; lower is better.",
+		predictionName: "with a green teacup, the top recommendation is",
+		Smaller:        "a quarter of the customers",
+		Explained: "NDCG@10 measures how well ten recommendations match a customer's next basket; 1 is " +
+			"perfect. It is also shown for items that are new to the customer, and for customers with at " +
+			"most two earlier baskets. HR@10 is the fraction of baskets with a recommended item. The " +
+			"ranking loss is 1 minus the mean of NDCG@10 on all items and on new items. The held-out " +
+			"baskets are those from November 2011 on.",
 		Source: "Online Retail, Chen et al. 2012, CC BY 4.0; a quarter of the customers, " +
 			"assigned to shops at random",
 	},
@@ -206,8 +209,10 @@ func purchases() (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &source{schema: p.Schema(20), writeCSV: p.WriteCSV, names: map[any]string{}}
-	s.rows, s.owners = p.Rows(s.schema, 4)
+	s := &source{writeCSV: p.WriteCSV, names: map[any]string{}}
+	if s.schema, s.rows, s.owners, err = samples.Baskets(p); err != nil {
+		return nil, err
+	}
 	for i, name := range p.Items {
 		s.names[strconv.Itoa(i+1)] = name
 	}

@@ -14,7 +14,17 @@ import (
 
 // floors holds the minimum and maximum acceptable value of each demo's first metric.
 var floors = map[string][2]float64{
-	"recommend": {.15, 1}, "questions": {.84, 1}, "risk": {.74, 1}, "delivery": {0, 4.4},
+	"recommend": {.24, 1}, "questions": {.84, 1}, "risk": {.74, 1}, "delivery": {0, 4.4},
+}
+
+func checkBeatsBaselines(t *testing.T, metrics map[string]map[string]float64) {
+	t.Helper()
+	const all, fresh = "ndcg@10", "new_ndcg@10"
+	served, popular, again := metrics["federated"], metrics["popularity"], metrics["buy_again"]
+	if popular[all] <= 0 || again[all] < 2*popular[all] || served[all] < again[all]-.01 ||
+		served[fresh] <= max(popular[fresh], metrics["local_mean"][fresh]) {
+		t.Errorf("the recommender does not beat its baselines: %v", metrics)
+	}
 }
 
 // Every demo runs as it does under choir demo NAME: the model learns, the demo shows its metrics,
@@ -58,7 +68,12 @@ func TestDescriptions(t *testing.T) {
 			if got := shown.Metrics["federated"][key]; !(got > 0 && got >= want[0] && got <= want[1]) {
 				t.Errorf("%s is %v, want %v to %v", key, got, want[0], want[1])
 			}
-			if len(shown.Prediction) < 2 || len(shown.Variants) < 2 ||
+			minVariants := 2
+			if d.Name == "recommend" {
+				minVariants = 1
+				checkBeatsBaselines(t, shown.Metrics)
+			}
+			if len(shown.Prediction) < 2 || len(shown.Variants) < minVariants ||
 				shown.Variants[0][key] == nil {
 				t.Errorf("prediction or variants lack something: %s", text)
 			}

@@ -72,14 +72,18 @@ func (d *Description) evaluate(
 	if err != nil {
 		return t, err
 	}
+	return Training{Held: d.shownMetrics(values), Validation: summedMetrics(labelTask, sum)}, nil
+}
+
+// summedMetrics returns the metrics that can be computed from an evaluation's totals.
+func summedMetrics(labelTask task.Task, sum model.Evaluation) (all []Figure) {
 	for i, v := range task.Values(labelTask, &sum) {
 		if v != task.Unknown {
 			f := labelTask.Figures()[i]
-			t.Validation = append(t.Validation, Figure{Key: f.Key, Title: f.Title, Value: float64(v) / 1e6})
+			all = append(all, Figure{Key: f.Key, Title: f.Title, Value: float64(v) / 1e6})
 		}
 	}
-	t.Held = d.shownMetrics(values)
-	return t, nil
+	return all
 }
 
 // shownMetrics selects the metrics that the demo shows.
@@ -145,11 +149,11 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 		if err := d.saveModel(d.spec.Model+"-"+v.Name+".safetensors", body); err != nil {
 			return err
 		}
-		evaluated, err := d.description.evaluate([]*model.Model{m}, all)
+		evaluated, lat, err := d.measure(m, all)
 		if err != nil {
 			return fmt.Errorf("evaluate variant %s: %w", v.Name, err)
 		}
-		lat, score := latency(m, all[0].Held), evaluated.score()
+		score := evaluated.score()
 		found := DemoVariant{
 			Name: v.Name, Bytes: len(body), AUC: score.AUC, Accuracy: score.Accuracy, P50: lat.P50,
 			P99: lat.P99, Digest: fmt.Sprintf("%x", v.Blob), Figure: evaluated.Held[0],
@@ -167,7 +171,11 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 				p.MeanRatio, _ = eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(),
 					m.Statistics, all[0].Held)
 			}
-			if d.result.HistogramGap, err = histogramGap(m, all[0].Validation); err != nil {
+			if d.schema.Baskets {
+				key := found.Figure.Key
+				d.result.HistogramGap = math.Abs(findMetric(publishedMetrics(v.Evaluation), key) -
+					findMetric(evaluated.Validation, key))
+			} else if d.result.HistogramGap, err = histogramGap(m, all[0].Validation); err != nil {
 				return err
 			}
 		}
@@ -178,6 +186,16 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 	}
 	d.result.Uplink = bytes / max(updates, 1)
 	return d.saveItemNames()
+}
+
+// measure returns a variant's metrics and latency on the pooled rows.
+func (d *demo) measure(m *model.Model, all []datasets.Parts) (Training, Latency, error) {
+	if d.schema.Baskets {
+		evaluated, lat := d.measureBaskets(m)
+		return evaluated, lat, nil
+	}
+	evaluated, err := d.description.evaluate([]*model.Model{m}, all)
+	return evaluated, latency(m, all[0].Held), err
 }
 
 // histogramGap computes a model's primary metric on the given rows in two ways: exactly, and from
@@ -209,11 +227,17 @@ type Latency struct{ P50, P99 float64 }
 func latency(m *model.Model, rows []schemas.Row) Latency {
 	p := m.Predictor()
 	x, z := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
+	return timeCalls(func(i int) {
+		m.Statistics.Features(rows[i%len(rows)], x)
+		p.Predict(x, z)
+	})
+}
+
+func timeCalls(predict func(i int)) Latency {
 	times := make([]time.Duration, 0, 4000)
 	for i := range cap(times) + 200 {
 		start := time.Now()
-		m.Statistics.Features(rows[i%len(rows)], x)
-		p.Predict(x, z)
+		predict(i)
 		if i >= 200 { // the first 200 predictions warm up the caches
 			times = append(times, time.Since(start))
 		}

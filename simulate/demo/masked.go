@@ -36,7 +36,7 @@ func (d *demo) enableMasks() error {
 		return err
 	}
 	s.Privacy.Updates = fedavg.UpdatesMasked
-	d.spec.Protocol = jobspec.Needs(s)
+	d.spec.Protocol = max(d.spec.Protocol, jobspec.Needs(s))
 	d.spec.Algorithm, err = jobspec.Encode(s)
 	return err
 }

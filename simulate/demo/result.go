@@ -114,7 +114,8 @@ func (f Figure) String() string {
 	return format.Metric(f.Value)
 }
 
-// Training holds the metrics for one way of training a model: federated, local or pooled.
+// Training holds the metrics for one way of training a model: federated, local or pooled. The
+// recommender demo also has one for each of its baselines, "popularity" and "buy_again".
 type Training struct {
 	Key        string   // name in JSON: "federated", "local_mean" or "central" (pooled)
 	Name       string   // display name

@@ -25,7 +25,7 @@ type Command struct {
 	Name         string   `arg:"" optional:"" help:"Which of the demos listed above to run. Default: purchase." placeholder:"NAME"`
 	Keep         string   `help:"Keep all files in DIR, which must be empty or not exist. The released models are in DIR/models. Default: keep only the HTML report." placeholder:"DIR" type:"path"`
 	Output       string   `short:"o" help:"Output format: ${enum}." enum:"table,json" default:"table"`
-	Rounds       *uint64  `help:"Number of training rounds. Default: 20 for purchase; for the other demos, enough to run for about a minute."`
+	Rounds       *uint64  `help:"Number of training rounds. Default: 20 for purchase and 2 for recommend; for the other demos, enough to run for about a minute."`
 	Seed         uint64   `help:"Random seed. The same seed produces the same model, although keys and timings differ." default:"0"`
 	Nodes        *int     `help:"Number of nodes. Default: one per source in the data set, such as a region. With fewer nodes, sources are merged; with more, the largest sources are split."`
 	Coordinators int      `help:"Number of coordinators. Fewer than three requires --no-kill." default:"3"`
@@ -53,7 +53,8 @@ With -o json it prints one object with these keys:
   seed, coordinators, nodes, rounds_committed, seconds
   model: name, version, digest (of the float32 variant)
   metrics: federated, local_mean and central, each with metrics on the held-out
-    rows (auc and accuracy for purchase)
+    rows (auc and accuracy for purchase); recommend adds the baselines
+    popularity and buy_again
   variants: for each published variant, name, bytes, the primary metric (such
     as auc), p50_us and p99_us
   uplink_bytes_per_node_round

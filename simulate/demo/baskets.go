@@ -1,0 +1,101 @@
+package demo
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/basket"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/predictor"
+	"choir.example/model"
+	"choir.example/model/task"
+)
+
+// A basket recommender predicts from a node's purchase log instead of feature vectors, so this file
+// evaluates it with a copy of each node's log.
+
+// splitByDate holds out the purchases from November 2011 on. Nodes validate on the newest of the
+// others.
+func splitByDate(s *schemas.Schema, rows []schemas.Row, _ uint64) (p datasets.Parts) {
+	cutoff := time.Date(2011, time.November, 1, 0, 0, 0, 0, time.UTC)
+	at, _ := s.Place("order")
+	for _, row := range rows {
+		if schemas.StoredTime(row[at]).Before(cutoff) {
+			p.Train = append(p.Train, row)
+		} else {
+			p.Held = append(p.Held, row)
+		}
+	}
+	return p
+}
+
+// outcomes holds a recommender's results on the baskets of all nodes.
+type outcomes struct{ validation, held []basket.Outcome }
+
+// evaluateLogs evaluates a recommender for each part. The held-out rows join the log only after the
+// model and its weights are fixed, and each basket is predicted from earlier purchases.
+func (d *demo) evaluateLogs(
+	parts []datasets.Parts, recommender func(*basket.Log) *basket.Recommender,
+) (o outcomes) {
+	for _, p := range parts {
+		r := recommender(d.logOf(p.Train))
+		o.validation = append(o.validation, r.Validate()...)
+		r.Tune()
+		for _, row := range p.Held {
+			r.Log.Add(d.schema, row, basket.Test)
+		}
+		o.held = append(o.held, r.Test(math.MaxInt)...)
+	}
+	return o
+}
+
+func (d *demo) logOf(rows []schemas.Row) *basket.Log {
+	log := basket.NewLog(d.schema)
+	for _, row := range rows {
+		log.Add(d.schema, row, basket.Train)
+	}
+	return log
+}
+
+func (d *demo) basketMetrics(key, name string, o outcomes) Training {
+	baskets := task.ByKind(basket.Kind)
+	t := Training{Key: key, Name: name, Held: slices.Clone(d.description.metrics),
+		Validation: summedMetrics(baskets, basket.Sum(o.validation))}
+	held := summedMetrics(baskets, basket.Sum(o.held))
+	for i, f := range t.Held {
+		t.Held[i].Value = findMetric(held, f.Key)
+	}
+	return t
+}
+
+// basketBaselines returns the metrics of the local and pooled models, and of each node's popularity
+// and buy-again.
+func (d *demo) basketBaselines() []Training {
+	fit := func(l *basket.Log) *basket.Recommender {
+		return basket.NewRecommender(basket.Fit(l), l, basket.Options{Local: true, Repeats: true})
+	}
+	local := d.evaluateLogs(d.parts, fit)
+	pooled := d.evaluateLogs([]datasets.Parts{poolRows(d.parts)}, fit)
+	popular, buyAgain := basket.Baselines(local.held)
+	return []Training{
+		d.basketMetrics("local_mean", d.result.Alone(), local),
+		d.basketMetrics("central", pooledName, pooled),
+		d.basketMetrics("popularity", "baseline: popularity", outcomes{held: popular}),
+		d.basketMetrics("buy_again", "baseline: buy-again", outcomes{held: buyAgain}),
+	}
+}
+
+// measureBaskets evaluates a release as the nodes serve it, and times next-basket predictions.
+func (d *demo) measureBaskets(m *model.Model) (Training, Latency) {
+	served := func(l *basket.Log) *basket.Recommender {
+		return predictor.NewRecommender(m, l, d.spec.Personalise)
+	}
+	rows := d.parts[0].Train
+	r := served(d.logOf(rows))
+	customer, _ := d.schema.Place("customer")
+	return d.basketMetrics("", "", d.evaluateLogs(d.parts, served)), timeCalls(func(i int) {
+		r.Recommend(basket.Query{Customer: rows[i%len(rows)][customer], K: basket.TopK})
+	})
+}
