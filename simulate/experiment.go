@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"choir.example/fedavg"
+	"choir.example/internal/basket"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/job"
 	"choir.example/model"
@@ -109,6 +110,8 @@ const maxRounds = 1_000_000
 // the packages that define them.
 func (x *Experiment) check() error {
 	switch e := &x.Evaluation; {
+	case x.Recommend == model.RecommendBaskets:
+		return basket.ErrNeedsLog
 	case x.Rounds < 0 || x.Rounds > maxRounds:
 		return setting.Errorf("rounds", " is %d; expected 1 to %d", x.Rounds, maxRounds)
 	case !(x.Target.Accuracy >= 0 && x.Target.Accuracy <= 1):

@@ -128,11 +128,19 @@ func (t *trial) load() (err error) {
 	return err
 }
 
+// sequenceNote tells the author of an experiment on a purchase log that a job trains another model.
+const sequenceNote = "this experiment trains a sequence model and scores the next row, but a job " +
+	"on this schema trains the basket recommender by default; to evaluate that, use choir try or " +
+	"choir simulate replay"
+
 // makeFeatures converts rows to the model's input features.
 func (t *trial) makeFeatures() error {
 	view, err := jobspec.View(t.exp.settings(), t.data.Schema)
 	if err == nil && view != nil {
 		t.data, err = t.data.WithInputsByBatch(view.Inputs())
+	}
+	if s := t.data.Schema; s != nil && s.Baskets && t.exp.Own.Data == nil {
+		t.result.Notes = append(t.result.Notes, sequenceNote)
 	}
 	if note := jobspec.UnusedColumnsNote(view); note != "" {
 		t.result.Notes = append(t.result.Notes, note)

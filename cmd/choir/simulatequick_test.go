@@ -41,6 +41,9 @@ func TestQuickFollowsTheRows(t *testing.T) {
 		if err := json.Unmarshal([]byte(out), &r); err != nil || code != 0 {
 			t.Fatalf("%s: %v\n%s", c.example, err, errs)
 		}
+		if strings.Contains(out, "trains a sequence model") != (c.example == "recommend") {
+			t.Errorf("%s has the notes %q", c.example, r.Notes)
+		}
 		if r.Figures[c.figure] < c.minimum || r.Chance && c.rows != few {
 			t.Errorf("%s: %v, want %s of at least %v", c.example, r.Figures, c.figure, c.minimum)
 		}
@@ -50,5 +53,10 @@ func TestQuickFollowsTheRows(t *testing.T) {
 		"data.schema="+examples+"questions/schema.yaml")
 	if code != 1 || !strings.Contains(errs, "text") {
 		t.Errorf("a perceptron on texts: exit %d, %s", code, errs)
+	}
+	_, errs, code = choir(t, "simulate", "run", "quick", "--set", "recommend=baskets", "--set",
+		"data.path=unread.csv")
+	if code != 1 || !strings.Contains(errs, "choir simulate replay") {
+		t.Errorf("an experiment with baskets: exit %d, %s", code, errs)
 	}
 }
