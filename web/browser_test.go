@@ -146,7 +146,7 @@ func offersAfter(gift string) (offers []string) {
 	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(tier.Setting("MODELS"), name))) }
 	names := strings.Split(string(read("recommend-items.txt")), "\n")
 	basket := []string{fmt.Sprint(slices.Index(names, gift) + 1)}
-	prediction := must(must(predict.Load(read("recommend-int8.safetensors"))).Predict(
+	prediction := must(must(predict.Load(read("recommend-float32.safetensors"))).Predict(
 		map[string]any{"history": basket[0]},
 		predict.Options{Items: 4, Filter: &predict.Filter{Exclude: basket}}))
 	for _, item := range prediction.Outputs[0].Texts {

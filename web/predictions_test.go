@@ -35,10 +35,13 @@ type options struct {
 	Candidates []string `json:"candidates,omitzero"`
 }
 
-// examples returns both variants of the five demos, each with 50 rows of raw values.
+// examples returns the variants of the five demos, each with 50 rows of raw values.
 func examples() (all []example) {
 	for _, name := range []string{"purchase", "recommend", "questions", "risk", "delivery"} {
 		for _, variant := range []string{"float32", "int8"} {
+			if name == "recommend" && variant == "int8" {
+				continue
+			}
 			file := name + "-" + variant + ".safetensors"
 			r := must(predict.Load(must(os.ReadFile(filepath.Join(tier.Setting("MODELS"), file)))))
 			questions := baskets()

@@ -55,12 +55,13 @@ func (r *Recommender) Backtest(b Later, all, onlyNew []string) (own, given Outco
 	l.settle()
 	r.signals.recent = &l.recent
 	r.signals.setHistory(l.customers[b.Customer], &l.calendar)
+	r.signals.forNextBasket(r.Local)
 	t := &target{has: make([]bool, l.Items.Len())}
-	t.set(bought, r.signals.own, r.Repeats)
+	t.set(bought, r.signals.bought, r.Repeats)
 	own = r.measure(b.Customer, t, r.weights)
 	given, ok = own, t.all > 0
 	given.Served = t.ndcg(allIDs, t.all)
-	t.set(bought, r.signals.own, false)
+	t.set(bought, r.signals.bought, false)
 	given.ServedNew = t.ndcg(newIDs, t.new)
 	return own, given, ok
 }

@@ -195,14 +195,9 @@ func (k *Collector) updates(
 			// that the node announced. Derive that weight from the update's number of rows.
 			// Basket counts lack that number, and their sum does not depend on the weight.
 			if job.Declared.Family.Baskets && round.Tally != nil {
-				own = round.SetPublicWeight(&p.Update, int64(r.fixed.Unit), false)
+				own = round.SetPublicWeight(&p.Update, r.fixed.Unit, r.fixed.Unit < fedavg.MaxWeight)
 			} else if round.Tally != nil {
 				own = round.SetCoarseWeight(&p.Update)
-			}
-			// A basket recommender's counts do not give that number. Their sum is the same for all
-			// weights up to the round's unit.
-			if round.Tally != nil && job.Declared.Family.Baskets {
-				own = round.SetPublicWeight(&p.Update, r.fixed.Unit, r.fixed.Unit < fedavg.MaxWeight)
 			}
 			updates[name], err = own.NewPending(&p.Update, seeds.Derive("choir/node/v1", seed, name,
 				a.round))
