@@ -40,6 +40,9 @@ until grep -q 'until you press Ctrl-C' up.log; do
 done
 cat up.log
 `,
+	"cd chain && ", `cd chain
+until choir node status --node north | grep 'serving a personal model'; do sleep .2; done > /dev/null
+`,
 	"choir job continue returned\n", `choir job continue returned
 until choir job show returned | grep 'validates on the most recent rows' &&
   choir job list | grep resting; do sleep .2; done > /dev/null
