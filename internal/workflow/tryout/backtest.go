@@ -8,8 +8,8 @@ import (
 )
 
 // BacktestKey returns the lines of a job file that record the best model's result on the test rows.
-// Like a release's validation metric, it is the result without personalisation. BacktestKey returns
-// nil unless the test rows are the newest rows.
+// Like a release's validation metric, it is the result without personalisation, except for baskets.
+// BacktestKey returns nil unless the test rows are the newest rows.
 func (r *Result) BacktestKey() []byte {
 	value, baseline := r.BestModel.Shared.primary(), r.Baseline.primary()
 	if !r.Split.Newest || math.IsNaN(value) || math.IsNaN(baseline) {
@@ -20,10 +20,18 @@ func (r *Result) BacktestKey() []byte {
 	if _, err := time.Parse(time.DateOnly, day); err == nil {
 		from = fmt.Sprintf(", from: %q", day)
 	}
-	const text = `# Result of choir try on rows that are later than those it trained on, without
+	rows := r.Rows.Test
+	comment := `# Result of choir try on rows that are later than those it trained on, without
 # personalisation. choir status shows it beside the validation metric, which comes from a
 # random split, until the schema's label or inputs change.
-backtest: {metric: %q, value: %f, baseline: %f, rows: %d%s, inputs: %q}
 `
-	return fmt.Appendf(nil, text, r.Metric, value, baseline, r.Rows.Test, from, r.inputsDigest)
+	if r.Slices != nil {
+		value, rows = r.BestModel.Federated.primary(), r.Slices[0].Baskets
+		comment = `# Result of choir try on later baskets, as nodes serve the model. Each basket
+# counts as one row. The baseline is ` + r.Slices[0].Baseline + `. choir status shows both
+# until the schema's label or inputs change.
+`
+	}
+	const key = "backtest: {metric: %q, value: %f, baseline: %f, rows: %d%s, inputs: %q}\n"
+	return fmt.Appendf([]byte(comment), key, r.Metric, value, baseline, rows, from, r.inputsDigest)
 }

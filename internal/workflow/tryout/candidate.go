@@ -63,6 +63,12 @@ func recommenders(d *dataset.Dataset) (all []candidate) {
 	return all
 }
 
+// basketsYAML holds the job's settings for a schema with baskets.
+const basketsYAML = `# Predicts a customer's next basket. If the order of single items matters, as for clicks, set
+# recommend: neural for a sequence model and remove the backtest. choir try did not test that model.
+recommend: baskets
+`
+
 // JobFile returns the YAML of a job that trains the model on real nodes once a day. Its arguments
 // are the job's name and the path of the schema, relative to the job file.
 func (m *Model) JobFile(name, schema string) []byte {

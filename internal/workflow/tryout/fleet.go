@@ -95,9 +95,7 @@ func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err erro
 			return nil, errors.New("all rows belong to one group, so they cannot be split; choose " +
 				"another group column")
 		}
-		rng.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
-		nodes := min(len(groups), defaultNodes, max(2, len(records)/minRowsPerNode))
-		return mergeGroups(groups, nodes), nil
+		return randomShards(groups, len(records), rng), nil
 	}
 	groups := groupBy(records, func(r *record) string { return r.nodeKey })
 	switch {
@@ -114,6 +112,12 @@ func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err erro
 		all = append(all, shard{g[0].nodeKey, g})
 	}
 	return all, nil
+}
+
+// randomShards assigns groups to nodes at random. `records` is their total number of records.
+func randomShards(groups [][]*record, records int, rng *rand.Rand) []shard {
+	rng.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
+	return mergeGroups(groups, min(len(groups), defaultNodes, max(2, records/minRowsPerNode)))
 }
 
 // groupsOf returns the values of Config.NodesBy that each node holds.

@@ -22,6 +22,10 @@ type Gain struct {
 func (g *Gain) clearlyAbove() bool { return g != nil && g.Low != nil && *g.Low > 0 }
 func (g *Gain) clearlyBelow() bool { return g != nil && g.High != nil && *g.High < 0 }
 
+func (g *Gain) setMargin(margin float64) {
+	g.Low, g.High = new(roundToMillionths(g.Value-margin)), new(roundToMillionths(g.Value+margin))
+}
+
 // String formats the gain without its interval.
 func (g *Gain) String() string {
 	if g == nil {
@@ -39,6 +43,7 @@ func (g *Gain) Interval() string {
 }
 
 const (
+	confidence = .95
 	// minGroups is the minimum number of independent groups of rows for computing a confidence
 	// interval. With a boolean label, it is also the minimum number of groups in each of the two
 	// classes.
@@ -59,7 +64,7 @@ func (s scorer) gain(nodes []node, with, without []scores) *Gain {
 	if math.IsNaN(g.Value) {
 		return nil
 	}
-	interval := eval.ClusteredInterval{Confidence: .95, MinClusters: minGroups}
+	interval := eval.ClusteredInterval{Confidence: confidence, MinClusters: minGroups}
 	switch s.data.LabelKind() {
 	case schemas.Boolean:
 		interval.Aggregate = eval.MeanPlacement
@@ -68,8 +73,7 @@ func (s scorer) gain(nodes []node, with, without []scores) *Gain {
 	}
 	margin, ok := interval.Margin(rowsOf(with), rowsOf(without), groupings(s.data.Schema, nodes)...)
 	if ok && hasEnoughGroups(s.data.Schema, nodes) {
-		g.Low = new(roundToMillionths(g.Value - margin))
-		g.High = new(roundToMillionths(g.Value + margin))
+		g.setMargin(margin)
 	}
 	return g
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
@@ -35,22 +36,14 @@ func (r *Result) WriteHTML(w io.Writer) error {
 		charts = append(charts, c)
 	}
 	return page.Write(w, map[string]any{"R": r, "Best": r.BestModel, "Charts": charts,
-		"Gains": r.gainsChart(), "Columns": r.columnsChart()})
+		"Gains": r.gainsChart(), "Columns": r.columnsChart(), "Slices": r.slicesChart()})
 }
 
 // gainsChart plots the overall gain, followed by each node's gain in descending order. Nodes
 // without a confidence interval come last.
 func (r *Result) gainsChart() plot.Intervals {
 	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over the best local model"}
-	add := func(name string, g *Gain) {
-		row := plot.Interval{Name: names.Display(name), Value: g.Value,
-			Low: math.NaN(), High: math.NaN(),
-			Text: g.String()}
-		if g.Low != nil {
-			row.Low, row.High, row.Text = *g.Low, *g.High, fmt.Sprintf("%v (%s)", g, g.Interval())
-		}
-		c.Rows = append(c.Rows, row)
-	}
+	add := func(name string, g *Gain) { c.Rows = append(c.Rows, g.chartRow(names.Display(name))) }
 	nodes := slices.DeleteFunc(slices.Clone(r.BestModel.Nodes),
 		func(n Node) bool { return n.Gain == nil })
 	slices.SortStableFunc(nodes, func(a, b Node) int {
@@ -65,6 +58,26 @@ func (r *Result) gainsChart() plot.Intervals {
 			if (n.Gain.Low != nil) == measured {
 				add(n.Name, n.Gain)
 			}
+		}
+	}
+	return c
+}
+
+func (g *Gain) chartRow(name string) plot.Interval {
+	row := plot.Interval{Name: name, Value: g.Value, Low: math.NaN(), High: math.NaN(),
+		Text: g.String()}
+	if g.Low != nil {
+		row.Low, row.High, row.Text = *g.Low, *g.High, fmt.Sprintf("%v (%s)", g, g.Interval())
+	}
+	return row
+}
+
+// slicesChart plots the gain on each slice of the test baskets.
+func (r *Result) slicesChart() plot.Intervals {
+	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over local models and baselines"}
+	for _, s := range r.Slices {
+		if s.Gain != nil {
+			c.Rows = append(c.Rows, s.Gain.chartRow(strings.ReplaceAll(s.Name, "_", " ")))
 		}
 	}
 	return c

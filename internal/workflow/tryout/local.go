@@ -19,6 +19,9 @@ type localModels struct {
 // margin, small nodes would often choose badly, and local training would look weaker than it is.
 const minSwitchZScore = 1
 
+// baselineName appears in the JSON output, which scripts read. The HTML report displays "baseline".
+const baselineName = "trivial answer"
+
 // bestLocal returns the best models that the nodes could use without a federation. The federated
 // model must beat these models.
 //
@@ -43,9 +46,7 @@ func (r *Result) bestLocal(trivial []scores) localModels {
 		}
 		consider(m.Name, perNode)
 	}
-	// The name "trivial answer" appears in the JSON output, which scripts read. The HTML report
-	// displays it as "baseline".
-	consider("trivial answer", trivial)
+	consider(baselineName, trivial)
 	return best
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
@@ -52,18 +53,23 @@ func (c Config) readRecords() (all []*record, err error) {
 	label := c.Schema.LabelPlace()
 	for i, r := range all {
 		if r.nodeKey = nodeKeys[i]; r.nodeKey == "" && !math.IsNaN(r.row[label]) {
-			return nil, fmt.Errorf("%s:%d: column %s, which assigns the row to a node, is empty",
-				c.Files[0].Path, r.line, c.NodesBy)
+			return nil, c.noNodeError(r.line)
 		}
 	}
 	return all, nil
+}
+
+func (c Config) noNodeError(line int) error {
+	return fmt.Errorf("%s:%d: column %s, which assigns the row to a node, is empty", c.Files[0].Path,
+		line, c.NodesBy)
 }
 
 // readRows passes every row of a file to a callback, and reports skipped rows and warnings to
 // c.Skipped.
 func (c Config) readRows(file File, each func(line int, row schemas.Row) error) error {
 	return c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
-		s, err := format.Read(f, file.Path, c.Schema, readers.KeepWaiting(how), each)
+		how = readers.StreamBaskets(readers.KeepWaiting(how))
+		s, err := format.Read(f, file.Path, c.Schema, how, each)
 		if s.NoOutcome > 0 {
 			s.Notes = append(s.Notes, fmt.Sprintf("skipped rows with no value for the label %s: %d in %s",
 				c.Schema.Label, s.NoOutcome, file.Path))
@@ -82,15 +88,8 @@ func (c Config) readRows(file File, each func(line int, row schemas.Row) error) 
 func (c Config) readColumn(name string, records []*record) ([]string, error) {
 	byLine := make([]map[int]string, len(c.Files))
 	for i, file := range c.Files {
-		byLine[i] = map[int]string{}
-		err := c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
-			add := func(line int, text string) error {
-				byLine[i][line] = text
-				return nil
-			}
-			return format.ColumnOf(f, file.Path, c.Schema, how, name, add)
-		})
-		if err != nil {
+		var err error
+		if byLine[i], err = c.columnByLine(file, name); err != nil {
 			return nil, err
 		}
 	}
@@ -99,6 +98,17 @@ func (c Config) readColumn(name string, records []*record) ([]string, error) {
 		texts[i] = byLine[r.file][r.line]
 	}
 	return texts, nil
+}
+
+// columnByLine returns the raw values of a file's column by line number.
+func (c Config) columnByLine(file File, name string) (map[int]string, error) {
+	texts := map[int]string{}
+	return texts, c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
+		return format.ColumnOf(f, file.Path, c.Schema, how, name, func(line int, text string) error {
+			texts[line] = strings.Clone(text) // or it would keep its whole line in memory
+			return nil
+		})
+	})
 }
 
 // open opens a file, or a directory of images, and passes it to the read callback.

@@ -15,6 +15,12 @@ func (r *Result) Summary() string {
 		dealt = "assigned by file"
 	} else if r.NodesBy != "" {
 		dealt = "assigned by " + r.NodesBy
+	} else if r.Slices != nil {
+		dealt = "assigned at random by customer"
+	}
+	if r.Slices != nil {
+		return fmt.Sprintf("%s: %d rows for training and validation, and %d for testing, %s to %s",
+			r.Label, r.Rows.Train, r.Rows.Test, dealt, format.Count(r.Nodes, "node"))
 	}
 	return fmt.Sprintf("%s: %d rows for training, %d for validation and %d for testing, %s to %s",
 		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Test, dealt, format.Count(r.Nodes, "node"))
@@ -81,6 +87,9 @@ func (r *Result) Title() string {
 	if r.task.Figures()[0].Lower {
 		return r.metricTitle() + " on the test rows (lower is better)"
 	}
+	if r.Slices != nil {
+		return r.metricTitle() + " of the next basket (higher is better)"
+	}
 	if r.Metric == "auc" {
 		return "AUC on each node's test rows, averaged over nodes (higher is better)"
 	}
@@ -100,6 +109,10 @@ func (r *Result) SharedNote() string {
 	}
 	if each == nil {
 		return ""
+	}
+	if r.Slices != nil {
+		return fmt.Sprintf("Without each node's own popularity (personalise: false), the federated model "+
+			"scores %v on whole baskets.", r.BestModel.Shared)
 	}
 	return "federated results use each node's personal model; without personalisation: " +
 		strings.Join(each, ", ")

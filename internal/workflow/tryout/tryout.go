@@ -7,6 +7,8 @@
 // job's default settings. The best model is selected on the validation rows. The verdict compares
 // the models that nodes would serve with their best local models, and reports only statistically
 // significant gains.
+//
+// A schema with baskets has one model, which package basket trains and evaluates on later baskets.
 package tryout
 
 import (
@@ -90,6 +92,8 @@ type Result struct {
 	// any personalisation.
 	Gain             *Gain `json:"gain,omitempty"` // improvement over the nodes' best local models
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
+	// Slices is set only for a schema with baskets. The first slice has all evaluated baskets.
+	Slices []*Slice `json:"slices,omitempty"`
 	// `Hashed` holds the results of the default model when it reads texts as hashed n-grams instead
 	// of using a text encoder. GainOverHashed is the best model's gain over those results. Both
 	// fields are set only if the schema has text encoders.
@@ -168,6 +172,9 @@ type Node struct {
 // Run trains and compares all models that suit the rows. It returns an error if none of them can be
 // trained.
 func Run(ctx context.Context, c Config) (*Result, error) {
+	if c.Schema.Baskets {
+		return runBaskets(ctx, c)
+	}
 	f, err := loadFleet(c)
 	if err != nil {
 		return nil, err
@@ -178,12 +185,10 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 			return nil, err
 		}
 	}
-	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.NodesBy, Seed: c.Seed}
-	r.nodePerFile, r.Split, r.Series = len(c.Files) > 1, f.testSplit, f.series
+	r := newResult(c)
+	r.Nodes, r.Split, r.Series, r.Rows.Immature = len(f.nodes), f.testSplit, f.series, f.immature
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation, r.Groups = len(f.data.ValidationRows), f.groups
-	r.Rows.Immature, r.inputsDigest = f.immature, job.InputsDigest(c.Schema)
-	r.describeLabel(c)
 	var failures []error
 	for _, one := range candidates(f.data) {
 		m, err := runTrial(ctx, c, f, one)
@@ -208,6 +213,13 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 		return r, r.compareHashed(ctx, c, hashed)
 	}
 	return r, nil
+}
+
+func newResult(c Config) *Result {
+	r := &Result{Label: c.Schema.Label, NodesBy: c.NodesBy, Seed: c.Seed,
+		nodePerFile: len(c.Files) > 1, inputsDigest: job.InputsDigest(c.Schema)}
+	r.describeLabel(c)
+	return r
 }
 
 // ImprovedNodes returns "N of M", where N is the number of nodes on which the federated model beats

@@ -1,6 +1,7 @@
 package tryout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -19,6 +20,9 @@ const (
 	federationWorse Outcome = "does_not_pay"
 	baselineWins    Outcome = "trivial" // no model clearly beats the baseline
 	tooFewRows      Outcome = "too_few_rows"
+	// only for baskets: federated training wins on a slice, but not on whole baskets
+	betterInPart Outcome = "pays_in_part"
+	mixed        Outcome = "mixed" // only for baskets: it wins on one slice and loses on another
 )
 
 // compare compares the federated models with the nodes' best local models and with the baseline,
@@ -93,6 +97,9 @@ func (r *Result) outcome(useful bool) Outcome {
 // Verdict states whether federated training improves on local training, with the supporting
 // metrics.
 func (r *Result) Verdict() string {
+	if r.Slices != nil {
+		return r.Headline() + ".\n" + r.Reason()
+	}
 	if r.Outcome == baselineWins || r.Outcome == tooFewRows {
 		return r.Headline() + ". " + r.Reason()
 	}
@@ -109,13 +116,22 @@ func (r *Result) Headline() string {
 		return "There are too few test rows to compare the models"
 	case baselineWins:
 		ahead := func(m *Model) bool { return m.Federated.advantage(r.Baseline) > 0 }
-		if slices.ContainsFunc(r.Models, ahead) || r.BestLocal.advantage(r.Baseline) > 0 {
+		if r.Slices != nil || slices.ContainsFunc(r.Models, ahead) ||
+			r.BestLocal.advantage(r.Baseline) > 0 {
 			return "No model is significantly better than the baseline"
 		}
 		return "No model is better than the baseline"
 	case federationWorse:
-		return "Federated training is worse than local training for this data"
+		return "Federated training is worse " + cmp.Or(r.losses(), "than local training for this data")
+	case betterInPart:
+		return "Federated training improves on local training only " + r.slicesThat((*Slice).wins)
+	case mixed:
+		return "Federated training improves on local training " + r.slicesThat((*Slice).wins) +
+			", but is worse " + r.losses()
 	case inconclusive:
+		if wins := r.slicesThat((*Slice).beatsBaseline); wins != "" {
+			return "The model beats the baseline " + wins + ", but federation shows no clear gain"
+		}
 		return "The comparison is inconclusive"
 	case betterForSome:
 		return "Federated training improves on local training " +
@@ -126,6 +142,9 @@ func (r *Result) Headline() string {
 
 // Reason returns the metrics that support the headline, and advice where there is any.
 func (r *Result) Reason() string {
+	if r.Slices != nil {
+		return r.basketReason()
+	}
 	against := func(pattern string, other Metrics, g *Gain) string {
 		own, theirs := format.MetricPair(r.BestModel.Federated.primary(), other.primary())
 		together := fmt.Sprintf("%s is %v for the federated model (%s)", r.metricTitle(), own, r.Best)

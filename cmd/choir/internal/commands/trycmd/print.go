@@ -3,6 +3,7 @@ package trycmd
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -48,6 +49,9 @@ func printResult(w io.Writer, r *tryout.Result) error {
 		fmt.Fprintln(w, sentence)
 	}
 	fmt.Fprintf(w, "\n%s:\n", r.Title())
+	if r.Slices != nil {
+		return printSlices(w, r)
+	}
 	table := cli.NewTable("MODEL", "FEDERATED", "LOCAL", "POOLED",
 		"NODES IMPROVED", "ROUNDS")
 	for _, m := range r.Models {
@@ -90,5 +94,20 @@ func printResult(w io.Writer, r *tryout.Result) error {
 		verdict += "\nwarning: " + r.Leak.Warning
 	}
 	_, err := fmt.Fprintln(w, verdict)
+	return err
+}
+
+// printSlices prints the table and the verdict for a basket recommender.
+func printSlices(w io.Writer, r *tryout.Result) error {
+	table := cli.NewTable("MEASURED ON", "FEDERATED", "LOCAL", "POOLED", "POPULARITY", "BUY-AGAIN",
+		"BASKETS")
+	for _, s := range r.Slices {
+		table.Add(s.Title, s.Federated, s.Local, s.Pooled, s.Popularity, s.BuyAgain, s.Baskets)
+	}
+	if err := table.Print(w, ""); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "nodes improved on whole baskets: %s\n%s\n%s\n\n%s\n",
+		r.BestModel.ImprovedNodes(), r.SharedNote(), strings.Join(r.SliceNotes(), "\n"), r.Verdict())
 	return err
 }

@@ -1,0 +1,170 @@
+package tryout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"runtime"
+
+	"choir.example/internal/basket"
+	"choir.example/internal/job"
+	"choir.example/internal/usererr"
+	"choir.example/model"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// maxTestBaskets bounds the time of the evaluation. Beyond it, a random sample is evaluated.
+const maxTestBaskets = 20_000
+
+// basketTrial trains and tests the basket recommender: federated, on each node alone, and pooled.
+type basketTrial struct {
+	trial // its nodes are those with training baskets
+	*purchaseLog
+	sampled map[*record]bool // the test baskets that are evaluated
+
+	// The outcomes are indexed by node. The first three list the same baskets in the same order.
+	served, shared, alone, validation [][]basket.Outcome
+	central                           []basket.Outcome // of the pooled model
+}
+
+// runBaskets is Run for a schema with baskets.
+func runBaskets(ctx context.Context, c Config) (*Result, error) {
+	if items := c.Schema.LabelColumn().Max; items > basket.MaxItems {
+		return nil, usererr.WithHint(fmt.Errorf("the item ids go up to %.0f, but the maximum is %d",
+			items, basket.MaxItems), "list the items under categories, and leave out the rarest ones")
+	}
+	p, err := c.readPurchases()
+	if err != nil {
+		return nil, err
+	}
+	t := &basketTrial{purchaseLog: p, trial: trial{Config: c, name: model.RecommendBaskets,
+		job: job.Defaults().Complete(job.Basis{Schema: c.Schema})}}
+	r := newResult(c)
+	r.Rows.Immature = p.immature
+	if err := t.split(r, maxTestBaskets); err != nil {
+		return nil, err
+	}
+	if err := t.run(ctx); err != nil {
+		return nil, err
+	}
+	r.compareBaskets(t)
+	return r, nil
+}
+
+// split assigns the baskets to nodes, holds out the newest, and samples up to `limit` of those.
+func (t *basketTrial) split(r *Result, limit int) error {
+	rng := rand.New(rand.NewPCG(t.Seed, 0))
+	shards, err := t.purchaseLog.shards(t.Config, rng)
+	if err != nil {
+		return err
+	}
+	if len(t.Files) == 1 && t.NodesBy != "" {
+		r.Groups = groupsOf(shards)
+	}
+	var later []*record
+	for i, cut := range r.Split.timeCutoffs(t.Schema, shards) {
+		n := node{name: shards[i].name}
+		n.trainVal, n.testRecords = partitionRecords(shards[i].records,
+			func(b *record) bool { return b.start >= cut })
+		if n.trainVal != nil {
+			t.nodes, later = append(t.nodes, n), append(later, n.testRecords...)
+			r.Rows.Train += t.countRows(n.trainVal)
+		} else {
+			r.Split.SkippedNodes = append(r.Split.SkippedNodes, n.name)
+		}
+	}
+	if later == nil {
+		return usererr.WithHint(errors.New("the baskets have too few distinct times to hold out the "+
+			"newest"), "export a longer period, or choose another time column with --time")
+	}
+	r.Nodes, r.Rows.Test, t.sampled = len(t.nodes), t.countRows(later), map[*record]bool{}
+	for _, i := range rng.Perm(len(later))[:min(len(later), limit)] {
+		t.sampled[later[i]] = true
+	}
+	return nil
+}
+
+// run computes the outcomes. A log gets its test baskets only after training and tuning, because
+// they would age the earlier purchases, and their returns would cancel some.
+func (t *basketTrial) run(ctx context.Context) error {
+	n := len(t.nodes)
+	t.served, t.shared = make([][]basket.Outcome, n), make([][]basket.Outcome, n)
+	t.alone, t.validation = make([][]basket.Outcome, n), make([][]basket.Outcome, n)
+	logs := make([]*basket.Log, n)
+	for i := range logs {
+		logs[i] = basket.NewLog(t.Schema)
+		t.fill(logs[i], t.nodes[i].trainVal, t.customerOf, basket.Train)
+	}
+	federated := basket.Fit(logs...)
+	t.updateProgress(func() { t.done, t.round = 1, basket.Rounds })
+	var g errgroup.Group
+	g.SetLimit(runtime.GOMAXPROCS(0))
+	start := func(run func()) {
+		g.Go(func() error {
+			if ctx.Err() == nil {
+				run()
+				t.updateProgress(func() { t.done++ })
+			}
+			return ctx.Err()
+		})
+	}
+	start(t.runPooled)
+	for i, l := range logs {
+		start(func() { t.runNode(i, l, federated) })
+	}
+	return g.Wait()
+}
+
+func (t *basketTrial) runNode(i int, l *basket.Log, federated basket.Model) {
+	served, shared := t.tuned(federated, l, t.job.Personalises()), t.tuned(federated, l, false)
+	alone := t.tuned(basket.Fit(l), l, true)
+	t.validation[i] = served.Validate()
+	t.fill(l, t.nodes[i].testRecords, t.customerOf, basket.Validate)
+	t.served[i], t.shared[i] = served.Test(math.MaxInt), shared.Test(math.MaxInt)
+	t.alone[i] = alone.Test(math.MaxInt)
+}
+
+// runPooled uses one log for all nodes. It keeps their customers apart, because each shop may
+// number its own, and so that every model sees the same histories.
+func (t *basketTrial) runPooled() {
+	l, numbers := basket.NewLog(t.Schema), map[[2]float64]float64{}
+	customerAt := func(node int) func(*record) float64 {
+		return func(b *record) float64 {
+			key := [2]float64{float64(node), t.customerOf(b)}
+			if numbers[key] == 0 {
+				numbers[key] = float64(len(numbers) + 1)
+			}
+			return numbers[key]
+		}
+	}
+	for i, n := range t.nodes {
+		t.fill(l, n.trainVal, customerAt(i), basket.Train)
+	}
+	pooled := t.tuned(basket.Fit(l), l, true)
+	for i, n := range t.nodes {
+		t.fill(l, n.testRecords, customerAt(i), basket.Validate)
+	}
+	t.central = pooled.Test(math.MaxInt)
+}
+
+// fill adds baskets to a log. Sampled test baskets become Test rows, and others get the given use.
+func (t *basketTrial) fill(
+	l *basket.Log, baskets []*record, customer func(*record) float64, use basket.Use,
+) {
+	for _, b := range baskets {
+		if t.sampled[b] {
+			t.add(l, b, customer(b), basket.Test)
+		} else {
+			t.add(l, b, customer(b), use)
+		}
+	}
+}
+
+func (t *basketTrial) tuned(m basket.Model, l *basket.Log, local bool) *basket.Recommender {
+	r := basket.NewRecommender(m, l, basket.Options{Local: local, Repeats: t.job.Repeats})
+	r.Tune()
+	return r
+}

@@ -1,0 +1,89 @@
+package tryout
+
+import (
+	"fmt"
+	"strings"
+
+	"choir.example/internal/basket"
+)
+
+func (s *Slice) beatsBaseline() bool { return s.GainOverBaseline.clearlyAbove() }
+func (s *Slice) wins() bool          { return s.GainOverLocal.clearlyAbove() && s.beatsBaseline() }
+
+// slicesThat names the slices that satisfy a condition, as in "for whole baskets", or returns "".
+func (r *Result) slicesThat(is func(*Slice) bool) string {
+	var titles []string
+	for _, s := range r.Slices {
+		if is(s) {
+			titles = append(titles, "for "+s.Title)
+		}
+	}
+	return strings.Join(titles, " and ")
+}
+
+// losses says where the federated model is clearly worse, as in "than buy-again for whole baskets",
+// or returns "".
+func (r *Result) losses() string {
+	var each []string
+	for _, rival := range []string{localTraining, buyAgain, popularity} {
+		where := r.slicesThat(func(s *Slice) bool { return s.rival == rival && s.Gain.clearlyBelow() })
+		if where != "" {
+			each = append(each, "than "+rival+" "+where)
+		}
+	}
+	return strings.Join(each, ", and ")
+}
+
+// basketOutcome is the outcome on whole baskets, unless another slice qualifies it.
+func (r *Result) basketOutcome() Outcome {
+	whole := r.outcome(r.slicesThat(func(s *Slice) bool { return s.useful }) != "")
+	switch wins, loses := r.slicesThat((*Slice).wins) != "", r.losses() != ""; {
+	case wins && loses:
+		return mixed
+	case wins && whole == inconclusive:
+		return betterInPart
+	case loses && whole == inconclusive:
+		return federationWorse
+	}
+	return whole
+}
+
+// basketReason says for each slice how the federated model compares with its two rivals.
+func (r *Result) basketReason() string {
+	if r.Outcome == tooFewRows {
+		return fmt.Sprintf("The test baskets must come from at least %d customers. Try again with more "+
+			"rows.", minGroups)
+	}
+	var sentences []string
+	for _, s := range r.Slices {
+		text := "there are too few test customers to compare the models"
+		if s.Gain != nil && s.Gain.Low != nil {
+			text = "the federated model is " + s.GainOverBaseline.against(s.Baseline) + ", and " +
+				s.GainOverLocal.against(localTraining)
+		}
+		sentences = append(sentences, fmt.Sprintf("For %s, %s.", s.Title, text))
+	}
+	return strings.Join(sentences, "\n")
+}
+
+// against describes a gain that has a confidence interval.
+func (g *Gain) against(rival string) string {
+	relation := "not significantly different from"
+	if g.clearlyAbove() {
+		relation = "better than"
+	} else if g.clearlyBelow() {
+		relation = "worse than"
+	}
+	return fmt.Sprintf("%s %s (%v; %s)", relation, rival, g, g.Interval())
+}
+
+// SliceNotes returns sentences that explain the table of slices.
+func (r *Result) SliceNotes() []string {
+	return []string{
+		"Popularity lists a node's recent best sellers, and buy-again the customer's own purchases.",
+		fmt.Sprintf("A short history has at most %d earlier baskets.", basket.ShortHistory),
+		"Histories and popularity stay up to date during the test, but the models are not retrained.",
+		"Gains have 95 % confidence intervals that are clustered by customer, and hold for all three " +
+			"lines together.",
+	}
+}
