@@ -18,9 +18,9 @@ import (
 // sent beside the job's specification, so it changes neither the job nor its terms.
 type Backtest struct {
 	Metric   string  `yaml:"metric"`   // key of the metric, such as auc or rmse
-	Value    float64 `yaml:"value"`    // the shared model's value of the metric
+	Value    float64 `yaml:"value"`    // the shared model's value of the metric; for baskets, the served value
 	Baseline float64 `yaml:"baseline"` // the baseline's value on the same rows
-	Rows     int64   `yaml:"rows"`     // number of later rows
+	Rows     int64   `yaml:"rows"`     // number of later rows or baskets
 	From     Date    `yaml:"from"`     // date of the first of these rows, such as 2026-05-01
 	// digest of the schema's label and inputs. If it is set and no longer matches the schema, the
 	// backtest is not sent
