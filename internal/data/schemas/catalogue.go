@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -103,38 +104,49 @@ func nameIn(v any) (string, error) {
 	return "", errors.New("expected a string or a number")
 }
 
-// phrases is an index of the item names that consist of several words. The key is a name's first
-// word.
-type phrases map[string][]string
+// phrases is a sorted list of the item names that consist of several words.
+type phrases []string
 
 // phrases builds an index of the column's item names that consist of several words. It includes a
 // name only if the callback returns true for it.
 func (c *Column) phrases(want func(name string) bool) phrases {
-	p := phrases{}
+	var p phrases
 	for _, name := range c.Categories {
 		if strings.IndexByte(name, ' ') < 0 {
 			continue
 		}
 		if name = Composed(name); want(name) {
-			p[firstWord(name)] = append(p[firstWord(name)], name)
+			p = append(p, name)
 		}
 	}
+	slices.Sort(p)
 	return p
 }
 
 // split splits a trimmed, space-separated string into names, preferring the longest listed name.
 func (p phrases) split(text string) (names []string) {
 	for text != "" {
-		name := firstWord(text)
-		for _, phrase := range p[name] {
-			rest, ok := strings.CutPrefix(text, phrase)
-			if ok && firstWord(rest) == "" && len(phrase) > len(name) {
-				name = phrase
-			}
-		}
+		name := p.firstName(text)
 		names, text = append(names, name), strings.TrimSpace(text[len(name):])
 	}
 	return names
+}
+
+// firstName returns the longest listed name that the text's first words form, or else its first
+// word. It adds one word at a time, until no name starts with those words.
+func (p phrases) firstName(text string) string {
+	name := firstWord(text)
+	for end := len(name); end < len(text); {
+		rest := strings.TrimLeftFunc(text[end:], unicode.IsSpace)
+		end = len(text) - len(rest) + len(firstWord(rest))
+		switch at, found := slices.BinarySearch(p, text[:end]); {
+		case found:
+			name = text[:end]
+		case at == len(p) || !strings.HasPrefix(p[at], text[:end]):
+			return name
+		}
+	}
+	return name
 }
 
 // firstWord returns text up to its first whitespace character.
