@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/unavailable"
 	"choir.example/model/data"
 	"choir.example/node/inference"
 	"choir.example/node/store"
@@ -85,6 +86,7 @@ func (n *Node) serveData(mux *http.ServeMux) {
 		mux.HandleFunc("POST"+at+"repair", jsonHandler(n.handleRepair))
 		mux.HandleFunc("POST"+at+"restore", jsonHandler(n.handleRestore))
 		mux.HandleFunc("POST"+at+"complete", jsonHandler(n.handleComplete))
+		mux.HandleFunc("POST"+at+"unavailable", jsonHandler(n.handleUnavailable))
 		mux.HandleFunc("POST"+at+"drop", jsonHandler(n.handleDropTable))
 	}
 	mux.HandleFunc("GET /v1/data/tables",
@@ -118,6 +120,19 @@ func (n *Node) handleGetDeclaredSchema(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return table.DeclaredSchema(), nil
+}
+
+func (n *Node) handleUnavailable(r *http.Request) (any, error) {
+	table, err := n.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
+	var change unavailable.Change
+	body := http.MaxBytesReader(nil, r.Body, inference.MaxBody)
+	if err := json.NewDecoder(body).Decode(&change); err != nil {
+		return nil, fmt.Errorf("read the items: %w", err)
+	}
+	return table.ChangeUnavailable(r.Context(), change)
 }
 
 func readSchema(r io.Reader) (*schemas.Schema, error) {

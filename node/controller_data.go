@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/unavailable"
 	"choir.example/internal/usererr"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -105,6 +106,15 @@ func (c *Controller) Complete(ctx context.Context, until time.Time) (matured int
 	path := c.path("complete") + "&until=" + url.QueryEscape(until.Format(time.RFC3339))
 	err = c.call(ctx, http.MethodPost, path, nil, &matured)
 	return matured, err
+}
+
+// ChangeUnavailable edits the table's list of unavailable items. See Store.ChangeUnavailable.
+func (c *Controller) ChangeUnavailable(
+	ctx context.Context, change unavailable.Change,
+) (*unavailable.List, error) {
+	b, _ := json.Marshal(change) // cannot fail for strings
+	list := new(unavailable.List)
+	return list, c.call(ctx, http.MethodPost, c.path("unavailable"), bytes.NewReader(b), list)
 }
 
 // Import imports a file. See Store.Import. It does not call the source's Progress.

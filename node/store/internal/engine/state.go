@@ -88,6 +88,15 @@ func (st *State) value(name string) *value {
 	return nil
 }
 
+// ValueID returns a number that changes whenever the named value is written. It is 0 if there is no
+// such value.
+func (st *State) ValueID(name string) uint64 {
+	if v := st.value(name); v != nil {
+		return v.id
+	}
+	return 0
+}
+
 // FindImport returns the oldest import for which match returns true, or nil if there is none.
 func (st *State) FindImport(match func(*ImportRecord) bool) *ImportRecord {
 	if i := slices.IndexFunc(st.Imports, match); i >= 0 {

@@ -28,6 +28,8 @@ func DescribeValue(name string) string {
 		return "the list of recent batches"
 	case strings.HasPrefix(name, VectorsPrefix) || name == encodingsName:
 		return "the cached text vectors"
+	case name == unavailableName:
+		return "the list of unavailable items"
 	case name == DialectValue:
 		return "the saved format options"
 	case strings.HasPrefix(name, keyIndexName) || name == keyGapsName:
