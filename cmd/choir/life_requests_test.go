@@ -14,8 +14,8 @@ func (l *life) servingShop() *lifeShop {
 	return nil
 }
 
-// narrow requests recommendations with exclude and candidates. The remaining items must keep their
-// order.
+// narrow requests recommendations with exclude and candidates, while an item is unavailable. The
+// remaining items must keep their order.
 func (l *life) narrow() bool {
 	s := l.servingShop()
 	if s == nil || l.kind.label != nil {
@@ -34,15 +34,26 @@ func (l *life) narrow() bool {
 	all := l.values[l.growth()] // the release may lack some of these items
 	exclude, candidates := []string{pick(l, all...), pick(l, all...)}, all[l.rng.IntN(len(all)):]
 	before, want := ask(map[string]any{})
+	soldOut := pick(l, all...)
+	l.changeUnavailable(s, "add", soldOut)
 	want = slices.DeleteFunc(want, func(item any) bool {
-		return slices.Contains(exclude, item.(string)) || !slices.Contains(candidates, item.(string))
+		return slices.Contains(exclude, item.(string)) || !slices.Contains(candidates, item.(string)) ||
+			item == soldOut
 	})
 	after, got := ask(map[string]any{"exclude": exclude, "candidates": strings.Join(candidates, " ")})
+	l.changeUnavailable(s, "remove", soldOut)
 	if after.Version == before.Version && !slices.Equal(got, want) {
 		l.failf(ruleServes, "%s offers %v of %v without %v, want %v", s.name, got, candidates,
-			exclude, want)
+			append(exclude, soldOut), want)
 	}
 	return true
+}
+
+func (l *life) changeUnavailable(s *lifeShop, action, item string) {
+	body := fmt.Appendf(nil, `{%q:[%q]}`, action, item)
+	if refusal := l.send(s, "tables/"+l.table()+"/unavailable", body, new(any)); refusal != "" {
+		l.failf(ruleWorks, "%s refuses %s", s.name, refusal)
+	}
 }
 
 // feedbackInParts sends outcomes one at a time, then repeats one and corrects it. The outcomes are

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/unavailable"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -20,6 +21,8 @@ type purchases struct {
 	customer, time, from, to int
 	latest                   float64 // the newest time in the table, as stored
 	tunedOn                  int     // number of rows when the weights were chosen
+	// unavailable has one cache for the release's catalogue, and one for the log's.
+	unavailable struct{ shared, local unavailable.Cache }
 }
 
 // loadPurchases indexes a table's newest rows, up to `limit` unless that is 0, and chooses the
@@ -87,20 +90,20 @@ func (p *purchases) complete(row schemas.Row, now float64) (unknownOwner bool) {
 // basketRanker implements predictor.Ranker for the rows of one request.
 type basketRanker struct {
 	*histories
-	rows []schemas.Row
-	// lists holds each row's items as the request gave them, or is nil. A row itself holds only a
-	// limited number of the release's items.
-	lists  *schemas.Values
-	shared bool // whether the request asks for the federated model only
+	rows     []schemas.Row
+	lists    []itemList // nil if only the rows hold the request's items
+	released *schemas.Catalogue
+	shared   bool // whether the request asks for the federated model only
 }
 
-// ranker returns the predictor.Ranker for rows that h.complete has prepared. It returns nil unless
-// the model is a basket recommender.
-func (h *histories) ranker(rows []schemas.Row, lists *schemas.Values, shared bool) predictor.Ranker {
+// ranker returns the predictor.Ranker for rows that histories.complete has prepared. It returns nil
+// unless the model is a basket recommender.
+func (r *release) ranker(rows []schemas.Row, lists []itemList, shared bool) predictor.Ranker {
+	h := r.histories
 	if h == nil || h.baskets == nil || rows == nil {
 		return nil
 	}
-	return basketRanker{h, rows, lists, shared}
+	return basketRanker{h, rows, lists, r.predictor.Catalogue(), shared}
 }
 
 // usesLocalSales reports whether the model is a basket recommender that may use the node's own
@@ -109,33 +112,31 @@ func (h *histories) usesLocalSales() bool {
 	return h != nil && h.baskets != nil && h.deps.Personalises != nil && h.deps.Personalises(h.baskets)
 }
 
-// historyInput returns the values of a request's history input, or nil if it has none.
-func (h *histories) historyInput(in inputs, space *scratch) *schemas.Values {
-	if h == nil || h.baskets == nil {
-		return nil
-	}
-	name := schemas.PurchaseHistory(h.schema).Name
-	if i := slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == name }); i >= 0 {
-		return &space.columns[i]
-	}
-	return nil
-}
-
 func (r basketRanker) Rank(q predictor.Request, k int, w *predictor.Warnings) ([]task.Tensor, error) {
+	// Read allowStale first. Once it is false, the index no longer has the erased rows.
+	shared := r.shared || r.allowStale.Load()
 	r.mu.Lock()
-	p := r.purchases
-	catalogue := p.Log.Items.Catalogue()
+	p, catalogue, cache := r.purchases, r.released, &r.purchases.unavailable.shared
+	// A shared prediction must not reveal the node's own items, not even by a missing warning.
+	if !shared && r.namesItems(q) {
+		catalogue, cache = p.Log.Items.Catalogue(), &p.unavailable.local
+	}
 	r.mu.Unlock()
 	filter, err := predictor.FilterOf(catalogue, q, w)
 	if err != nil {
 		return nil, err
 	}
-	query := basket.Query{K: k, OnlyNew: q.OnlyNew, SharedOnly: r.shared || r.allowStale.Load(),
-		Exclude: filter.Exclude, Candidates: filter.Candidates}
+	exclude := append(cache.IDs(q.Unavailable, catalogue), filter.Exclude...)
+	query := basket.Query{K: k, OnlyNew: q.OnlyNew, SharedOnly: shared, Candidates: filter.Candidates}
 	items := task.Tensor{Name: "items", Width: k, Texts: make([]string, len(r.rows)*k)}
 	scores := task.Tensor{Name: "scores", Width: k, Numbers: make([]float64, len(r.rows)*k)}
 	for i, row := range r.rows {
-		query.Customer, query.With = row[p.customer], r.itemsOf(i, row[p.from:p.to], catalogue)
+		list := r.itemsOf(i, row[p.from:p.to])
+		query.Customer, query.With, query.Exclude = row[p.customer], list.ids, exclude
+		if list.raw != nil {
+			local, _, _ := catalogue.Find(list.raw) // readItemLists has reported any error
+			query.Exclude = append(local, exclude...)
+		}
 		r.mu.Lock()
 		best, shares := p.Recommend(query)
 		for rank, item := range best {
@@ -146,17 +147,22 @@ func (r basketRanker) Rank(q predictor.Request, k int, w *predictor.Warnings) ([
 	return []task.Tensor{items, scores}, nil
 }
 
+// namesItems reports whether the request may name items that only the node has. Other requests
+// avoid the log's catalogue, which every new item rebuilds.
+func (r basketRanker) namesItems(q predictor.Request) bool {
+	return q.Exclude != nil || q.Candidates != nil || q.Unavailable != nil ||
+		slices.ContainsFunc(r.lists, func(l itemList) bool { return l.raw != nil })
+}
+
 // itemsOf returns the items that row i of the request lists. `parsed` is that row's history column.
-func (r basketRanker) itemsOf(i int, parsed []float64, catalogue *schemas.Catalogue) (ids []int32) {
+func (r basketRanker) itemsOf(i int, parsed []float64) (list itemList) {
 	if r.lists != nil {
-		// Any error was reported when the row was parsed.
-		ids, _, _ = catalogue.Find(schemas.ListIn(r.lists, i))
-		return ids
+		return r.lists[i]
 	}
 	for _, id := range parsed {
 		if id > 0 {
-			ids = append(ids, int32(id))
+			list.ids = append(list.ids, int32(id))
 		}
 	}
-	return ids
+	return list
 }

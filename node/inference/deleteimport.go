@@ -42,6 +42,7 @@ func (s *Server) DeleteImportOf(table *store.Store, id string) (store.Import, er
 			return err != nil || deleted.ID == store.FeedbackID || slices.ContainsFunc(m.Schema.Columns,
 				func(c schemas.Column) bool { return c.Kind == schemas.Sequence && c.Of != "" })
 		})
+		s.reloadHistories(table.Schema().Name)
 	}
 	return deleted, err
 }

@@ -15,12 +15,16 @@ func (s *Server) DropTable(name string) (store.Table, error) {
 	defer s.recent.erasing.Unlock()
 	gone, err := s.deps.Tables.Drop(name)
 	s.recent.erase(func(m *model.Model) bool { return m.Schema.Name == gone.Name })
+	s.reloadHistories(gone.Name)
+	return gone, err
+}
+
+// reloadHistories makes the rows that a table has lost leave its recommenders' memory.
+func (s *Server) reloadHistories(table string) {
 	for _, m := range s.models() {
-		if m.histories != nil && m.model.Schema.Name == gone.Name {
-			// Reload the recommender's customer histories, so that the dropped table's rows leave
-			// memory. If this fails, the next request retries and reports the error.
+		if m.histories != nil && m.model.Schema.Name == table {
+			// If this fails, the next request retries and reports the error.
 			_ = m.histories.refresh()
 		}
 	}
-	return gone, err
 }

@@ -181,6 +181,12 @@ func (h *histories) complete(
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	why := "this node has no rows for this customer"
+	if h.purchases == nil {
+		why += ", or the model knows none of the items in those rows"
+	} else if h.limit > 0 && h.purchases.tunedOn >= h.limit {
+		why += " among the newest rows that fit in its memory"
+	}
 	for i, row := range rows {
 		var items []int32
 		var unknownOwner bool
@@ -191,9 +197,7 @@ func (h *histories) complete(
 		}
 		has = append(has, items)
 		if unknownOwner {
-			warnings.Add(schemas.PurchaseHistory(h.schema).By, i,
-				"this node has no rows for this customer, or the model knows none of the items in those rows",
-				"predicted without a history")
+			warnings.Add(schemas.PurchaseHistory(h.schema).By, i, why, "predicted without a history")
 		}
 	}
 	return has, nil

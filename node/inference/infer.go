@@ -207,10 +207,14 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	if q.Adjust, err = s.personalAdjuster(answer, req, space.read); err != nil {
 		return nil, newRequestError(failedOutputs, err)
 	}
-	q.Ranker = m.histories.ranker(rows, m.histories.historyInput(in, space), !answer.personal)
+	if q.Unavailable, err = s.unavailableItems(m); err != nil {
+		return nil, err
+	}
+	q.Ranker = m.ranker(rows, space.lists, !answer.personal)
 	if answer.outputs, err = m.outputs(q, chosen, &warnings, space); err != nil {
 		return nil, err
 	}
+	m.warnOfLabel(in, &warnings)
 	req.warnUnknownParameters(&warnings)
 	answer.warnings = warnings.String()
 	s.recent.add(&p)
@@ -239,6 +243,14 @@ type inputs struct {
 	// format describes how the node's table parses times and categories, so that requests are
 	// parsed in the same way. If it is nil, the model's schema is used unchanged.
 	format *inputFormat
+	// itemList names a basket recommender's history input, and is empty for other models. readRows
+	// leaves that input to readItemLists, which does not scan the catalogue.
+	itemList string
+}
+
+// index returns the position of the named input, or -1.
+func (in *inputs) index(name string) int {
+	return slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == name })
 }
 
 // values stores the data of input tensor i in the `into` argument.
@@ -289,7 +301,11 @@ func (r *release) features(
 func (r *release) rows(
 	in inputs, warnings *predictor.Warnings, space *scratch,
 ) ([]schemas.Row, error) {
-	return readRows(r.model.Schema, in, r.predictor.UnseenHandler(warnings), space)
+	rows, err := readRows(r.model.Schema, in, r.predictor.UnseenHandler(warnings), space)
+	if err == nil {
+		space.lists, err = r.readItemLists(in, rows, warnings, space)
+	}
+	return rows, err
 }
 
 // readRows parses a request that has one input tensor per column into rows of the schema s. It
@@ -326,7 +342,11 @@ func readRows(
 	}
 	return in.format.apply(s).ReadInputs(n, func(yield func(string, *schemas.Values) bool) {
 		for i := range columns {
-			if !yield(in.tensors[i].Name, &columns[i]) {
+			name, values := in.tensors[i].Name, &columns[i]
+			if name == in.itemList {
+				values = &schemas.Values{}
+			}
+			if !yield(name, values) {
 				return
 			}
 		}

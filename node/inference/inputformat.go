@@ -45,8 +45,11 @@ func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 }
 
 // withTableFormat prepares a request's inputs to be parsed in the same way as rows that are
-// imported into the model's table. It returns the inputs unchanged if the node has no such table.
+// imported into the model's table. The format is unchanged if the node has no such table.
 func (s *Server) withTableFormat(m *release, in inputs) inputs {
+	if m.histories != nil && m.histories.baskets != nil {
+		in.itemList = schemas.PurchaseHistory(m.model.Schema).Name
+	}
 	// A prediction must not fail because its table cannot be opened. The error is reported later,
 	// when feedback needs the table.
 	table, _ := s.deps.table(m.model.Schema)

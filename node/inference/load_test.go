@@ -63,26 +63,31 @@ func inputsOf(schema *schemas.Schema, row schemas.Row) []byte {
 	return append(b, "]}"...)
 }
 
-// caller sends the same request repeatedly over its own connection. It does little work itself, so
+// caller sends requests in rotation over its own connection. It does little work itself, so
 // that the benchmark measures the server.
 type caller struct {
-	conn    net.Conn
-	in      *bufio.Reader
-	request []byte
+	conn     net.Conn
+	in       *bufio.Reader
+	requests [][]byte
+	sent     int
 }
 
-func newCaller(address, path string, body []byte) (*caller, error) {
+func newCaller(address, path string, bodies ...[]byte) (*caller, error) {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	request := fmt.Appendf(nil,
-		"POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", path, len(body), body)
-	return &caller{conn, bufio.NewReader(conn), request}, nil
+	c := &caller{conn: conn, in: bufio.NewReader(conn)}
+	for _, body := range bodies {
+		c.requests = append(c.requests, fmt.Appendf(nil,
+			"POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", path, len(body), body))
+	}
+	return c, nil
 }
 
 func (c *caller) ask() error {
-	if _, err := c.conn.Write(c.request); err != nil {
+	c.sent++
+	if _, err := c.conn.Write(c.requests[c.sent%len(c.requests)]); err != nil {
 		return err
 	}
 	resp, err := http.ReadResponse(c.in, nil)
@@ -98,14 +103,15 @@ func (c *caller) ask() error {
 // load sends requests over several connections for a duration, at the given rate unless that is 0.
 // It returns the latency of each request, measured from when the request was due.
 func load(
-	t testing.TB, address, path string, body []byte, connections int, rate float64, d time.Duration,
+	t testing.TB, address, path string, bodies [][]byte, connections int, rate float64,
+	d time.Duration,
 ) []time.Duration {
 	t.Helper()
 	took := make([][]time.Duration, connections)
 	var wg sync.WaitGroup
 	start := time.Now()
 	for i := range connections {
-		c, err := newCaller(address, path, body)
+		c, err := newCaller(address, path, bodies[i*len(bodies)/connections:]...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -164,11 +170,11 @@ func BenchmarkServe(b *testing.B) {
 	address, path := l.Addr().String(), "/v2/models/purchase/infer"
 	for b.Loop() {
 		before := processorTime(b)
-		full := load(b, address, path, body, 16, 0, time.Second)
+		full := load(b, address, path, [][]byte{body}, 16, 0, time.Second)
 		b.ReportMetric(float64(len(full)), "requests/s")
 		b.ReportMetric(float64((processorTime(b)-before).Microseconds())/float64(len(full)),
 			"cpu-µs/request")
-		half := load(b, address, path, body, 16, 5000, time.Second)
+		half := load(b, address, path, [][]byte{body}, 16, 5000, time.Second)
 		b.ReportMetric(float64(quantile(half, .99).Microseconds()), "p99-µs-at-5000/s")
 	}
 }
@@ -252,7 +258,8 @@ func TestPredictionsWhileTraining(t *testing.T) {
 	served := make(chan error)
 	go func() { served <- server.Serve(l) }()
 	ask := func() []time.Duration {
-		return load(t, l.Addr().String(), "/v2/models/purchase/infer", body, 4, 500, 500*time.Millisecond)
+		return load(t, l.Addr().String(), "/v2/models/purchase/infer", [][]byte{body}, 4, 500,
+			500*time.Millisecond)
 	}
 	for try := 1; ; try++ {
 		alone := ask()

@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
 )
 
 // described holds the parts of the OpenAPI document that the tests need.
@@ -185,7 +186,7 @@ var spoils = map[string]func(s *Server, c *call){
 		c.body = strings.Replace(c.body, `{"model":"`, `{"model":"0`, 1)
 	},
 	"no store": func(s *Server, c *call) {
-		if strings.HasSuffix(c.path, "/rows") {
+		if strings.HasPrefix(c.path, "/v2/tables/") {
 			_ = s.deps.Store.Close()
 		}
 	},
@@ -240,6 +241,11 @@ func checkOperation(t *testing.T, page *described, o operation, method, path str
 		case strings.HasSuffix(path, "/skew"):
 			c.body = string(scoring.EncodeRequest(scoring.Request{Model: s.models()["toy"].digest},
 				[]schemas.Row{{30, 100, 1, 1}}))
+		case strings.HasSuffix(path, "/unavailable"):
+			c.body = `{"add":["a"]}`
+			if name != "unseen" { // that case keeps the table without items
+				useItemTable(t, s)
+			}
 		case strings.HasSuffix(path, "/rows"):
 			c.body = nodetest.CSV(2)
 		case strings.HasSuffix(path, "/feedback"):
@@ -262,6 +268,16 @@ func checkOperation(t *testing.T, page *described, o operation, method, path str
 			t.Errorf("%d ways to ask, and none is answered with %s", len(spoils), code)
 		}
 	}
+}
+
+// useItemTable gives the server a table whose unavailable items must be read from the disk.
+func useItemTable(t *testing.T, s *Server) {
+	schema := salesSchema([]string{"a", "b"})
+	schema.Name, s.deps.Store = "toy", storetest.Open(t, t.TempDir())
+	if err := s.deps.Store.SetSchema(schema); err != nil {
+		t.Fatal(err)
+	}
+	wantRows(t, s, "toy/unavailable", "", `{"add":["`+strings.Repeat("b", 200)+`"]}`, 200, "b")
 }
 
 // The document's schemas accept the requests that the server accepts, including those of common

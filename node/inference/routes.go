@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strconv"
+	"strings"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/names"
@@ -47,6 +48,8 @@ func (s *Server) routes() []route {
 		{"POST", "/v2/models/{name}/scores", s.withModel(s.score)},
 		{"POST", "/v2/models/{name}/skew", s.withModel(s.checkSkew)},
 		{"POST", "/v2/tables/{table}/rows", s.handleRows},
+		{"GET", "/v2/tables/{table}/unavailable", s.handleUnavailable},
+		{"POST", "/v2/tables/{table}/unavailable", s.handleUnavailable},
 	}
 	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {
 		all = append(all,
@@ -75,15 +78,20 @@ func (s *Server) handler() http.Handler {
 // because it requires a different method.
 func notFound(mux *http.ServeMux) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		var allowed []string
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
 			other := r.Clone(r.Context())
 			other.Method = method
 			if _, pattern := mux.Handler(other); pattern != "/" {
-				w.Header().Set("Allow", method)
-				ReplyError(w, http.StatusMethodNotAllowed,
-					fmt.Errorf("method %s is not allowed: %s requires %s", r.Method, r.URL.Path, method))
-				return
+				allowed = append(allowed, method)
 			}
+		}
+		if allowed != nil {
+			w.Header().Set("Allow", strings.Join(allowed, ", "))
+			ReplyError(w, http.StatusMethodNotAllowed,
+				fmt.Errorf("method %s is not allowed: %s requires %s", r.Method, r.URL.Path,
+					strings.Join(allowed, " or ")))
+			return
 		}
 		ReplyError(w, http.StatusNotFound, reasons.New(reasons.UnknownPath, r.URL.Path).Err())
 	}
@@ -220,6 +228,7 @@ func (m *release) inputs() (inputs []Tensor) {
 //   - "identity": the table's key and owner columns, which a request may add
 //   - "ignored": the inputs that have no effect
 //   - "time": the input that also accepts dates
+//   - "item", "history": a recommender's label, and the input that lists items
 //   - "image": the input that accepts PNG or JPEG files, which are resized to "image_shape"
 //   - "features": the datatype and shape of the tensor that can replace all inputs
 func (s *Server) properties(m *release) map[string]string {
@@ -245,6 +254,9 @@ func (s *Server) properties(m *release) map[string]string {
 		if c.Kind == schemas.Time {
 			p["time"] = c.Name
 		}
+	}
+	if history := schemas.PurchaseHistory(m.model.Schema); history != nil {
+		p["item"], p["history"] = history.Of, history.Name
 	}
 	if name := m.model.Schema.ImageInput(); name != "" {
 		shape, _ := json.Marshal(m.model.Schema.Input())

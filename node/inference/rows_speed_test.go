@@ -128,7 +128,7 @@ func (f *feed) phase(rate float64) (rows, cpu, p99 float64) {
 			}
 		}
 	}()
-	took := load(f.b, f.address, "/v2/models/"+f.model+"/infer", []byte(f.asked), 4, 500,
+	took := load(f.b, f.address, "/v2/models/"+f.model+"/infer", [][]byte{[]byte(f.asked)}, 4, 500,
 		5*time.Second)
 	stop()
 	<-done

@@ -131,7 +131,10 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 		cut += n
 	}
 	scorer.Ranker = func(rows []schemas.Row) predictor.Ranker {
-		return m.histories.ranker(rows, nil, id == m.digest)
+		return m.ranker(rows, nil, id == m.digest)
+	}
+	if scorer.Unavailable, err = s.unavailableItems(m); err != nil {
+		return a, err
 	}
 	a, err = scorer.Score(q, rows, owned)
 	a.Cut = cut

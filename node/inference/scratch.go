@@ -10,8 +10,9 @@ import (
 // scratch holds reusable buffers for one prediction request. Without reuse, allocating the buffers
 // for a large request would take as long as the prediction itself.
 type scratch struct {
-	ownedItems [][]int32 // for a recommender, the items that each row's customer already has
-	numbers    []float64 // values decoded from binary data
+	ownedItems [][]int32  // for a recommender, the items that each row's customer already has
+	lists      []itemList // for a basket recommender, the items that each row lists; may be nil
+	numbers    []float64  // values decoded from binary data
 	columns    []schemas.Values
 	rows       schemas.RowBuffer
 	read       []schemas.Row // the model's input rows, with texts replaced by vectors
@@ -39,7 +40,7 @@ func resize[T any](s []T, n int) []T { return slices.Grow(s[:0], n)[:n] }
 
 // free returns the scratch memory to the pool.
 func (s *scratch) free() {
-	s.numbers, s.read = s.numbers[:0], nil
+	s.numbers, s.read, s.lists = s.numbers[:0], nil, nil
 	// Clear the columns, so that the pooled buffers do not keep the request's data in memory.
 	clear(s.columns)
 	scratchPool.Put(s)

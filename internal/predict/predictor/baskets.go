@@ -1,6 +1,9 @@
 package predictor
 
 import (
+	"fmt"
+	"strconv"
+
 	"choir.example/internal/basket"
 	"choir.example/internal/job/family"
 	"choir.example/model"
@@ -12,6 +15,16 @@ type Ranker interface {
 	// Rank returns the outputs "items" and "scores", with k entries for each row of the request. An
 	// error means that the request is invalid.
 	Rank(q Request, k int, w *Warnings) ([]task.Tensor, error)
+}
+
+// rankedItems returns the k for a valid request's Ranker. A requested number is not limited to the
+// size of the release's catalogue, because the node may sell more items.
+func (r *Release) rankedItems(q Request) int {
+	if q.Items == nil {
+		return r.Outputs()[0].Width
+	}
+	k, _ := strconv.Atoi(fmt.Sprint(q.Items))
+	return k
 }
 
 // IsBaskets reports whether m is a basket recommender.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/unavailable"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -22,6 +23,8 @@ type Release struct {
 	predictor task.Predictor
 	runner    runner
 	catalogue *task.Catalogue // nil unless the model is a recommender
+
+	unavailable unavailable.Cache
 }
 
 // New prepares m, which must have a schema, for prediction. It retains m but does not modify it.
@@ -37,6 +40,9 @@ func New(m *model.Model) (*Release, error) {
 
 // Predictor returns the predictor of the release's model, which is safe for concurrent use.
 func (r *Release) Predictor() task.Predictor { return r.predictor }
+
+// Catalogue returns the index of a recommender's items, or nil for any other model.
+func (r *Release) Catalogue() *task.Catalogue { return r.catalogue }
 
 // SelfTest checks that the release's predictions for synthetic rows are finite.
 func (r *Release) SelfTest() error { return r.runner.selfTest(r) }
@@ -73,6 +79,8 @@ type Request struct {
 	// Exclude lists items that must not be recommended. Candidates lists the only items that may be
 	// recommended. Both are decoded JSON values, and nil means no restriction.
 	Exclude, Candidates any
+	// Unavailable lists more items to omit, without warnings. Only a recommender may have it.
+	Unavailable *unavailable.List
 	// Adjust, if not nil, modifies the model's raw outputs before they are converted to a
 	// prediction. It does not affect the Reasons output, which explains the prediction.
 	Adjust func(outputs []float32)
@@ -116,7 +124,7 @@ func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Ten
 	var prediction []task.Tensor
 	p, failure := r.runner.begin(r)
 	if q.Ranker != nil {
-		prediction, err = q.Ranker.Rank(q, requested.Answer(m.Thresholds, nil)[0].Width, w)
+		prediction, err = q.Ranker.Rank(q, r.rankedItems(q), w)
 	} else {
 		*logits = slices.Grow((*logits)[:0], rows*width)[:rows*width]
 		prediction, err = r.answer(requested, p, q, w, *logits)
@@ -149,6 +157,7 @@ func (r *Release) answer(
 		q.Owned = task.RuledOut(r.task, q.Owned)
 	}
 	task.LeaveOut(logits, q.Owned)
+	filter.Exclude = append(r.unavailable.IDs(q.Unavailable, r.catalogue), filter.Exclude...)
 	filter.Apply(logits, r.model.Network.Outputs())
 	return requested.Answer(r.model.Thresholds, logits), nil
 }

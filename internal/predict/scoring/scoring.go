@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/unavailable"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -120,6 +121,8 @@ type Scorer struct {
 	Pause func()
 	// Ranker returns predictor.Request.Ranker for a chunk of rows. It may be nil.
 	Ranker func(rows []schemas.Row) predictor.Ranker
+	// Unavailable lists the items that a recommender must omit. It may be nil.
+	Unavailable *unavailable.List
 }
 
 // StepRows returns the number of rows that Score passes to the model at a time.
@@ -137,7 +140,8 @@ func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predict
 	step, width := StepRows(s.Model), s.Model.Network.Inputs()
 	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)
 	one := predictor.Request{Items: q.Items, Reasons: q.Reasons, OnlyNew: q.OnlyNew,
-		Exclude: predictor.EncodeItems(q.Exclude), Candidates: predictor.EncodeItems(q.Candidates)}
+		Exclude: predictor.EncodeItems(q.Exclude), Candidates: predictor.EncodeItems(q.Candidates),
+		Unavailable: s.Unavailable}
 	for from := 0; from == 0 || from < len(rows); from += step {
 		if s.Pause != nil {
 			s.Pause()
