@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/unavailable"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/node"
@@ -45,6 +46,7 @@ type Data interface {
 		src node.Source) (node.Imported, error)
 	NoteRefusal(ctx context.Context, kind importlog.Kind) error
 	Complete(ctx context.Context, until time.Time) (matured int, err error)
+	ChangeUnavailable(ctx context.Context, c unavailable.Change) (*unavailable.List, error)
 	// Budget opens the privacy ledger. Backups and restores include the ledger only after this
 	// call.
 	Budget() (Budget, error)
@@ -251,6 +253,16 @@ func (s stoppedStore) Complete(ctx context.Context, until time.Time) (int, error
 		return 0, err
 	}
 	return table.Complete(ctx, until)
+}
+
+func (s stoppedStore) ChangeUnavailable(
+	ctx context.Context, c unavailable.Change,
+) (*unavailable.List, error) {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return nil, err
+	}
+	return table.ChangeUnavailable(ctx, c)
 }
 
 func (s stoppedStore) DryRun(

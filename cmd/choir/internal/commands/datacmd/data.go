@@ -22,4 +22,6 @@ type Command struct {
 	Generate generateCommand     `cmd:"" help:"Generate synthetic data for trying out choir."`
 	Backup   backupCommand       `cmd:"" help:"Back up the store to an encrypted file."`
 	Restore  restoreCommand      `cmd:"" help:"Restore tables from a backup."`
+
+	Unavailable unavailableCommand `cmd:"" help:"List or change the items that recommenders must not offer."`
 }

@@ -221,7 +221,10 @@ func rowsHint(err error, s *schemas.Schema) string {
 		"aliases in the table's schema (for a model file, pass that schema with --schema)"
 	onlyText := len(s.Columns) == 2 &&
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Text })
-	switch {
+	switch history := schemas.PurchaseHistory(s); {
+	case errors.Is(err, validate.ErrOtherRows) && s.Baskets:
+		return fmt.Sprintf("the file needs the column %s for next baskets, or %s for the items that go "+
+			"with others; %s", history.By, history.Name, renamed)
 	case errors.Is(err, validate.ErrOtherRows) && onlyText:
 		return "for a file with one text per line and no header, add --format text"
 	case errors.Is(err, validate.ErrOtherRows):

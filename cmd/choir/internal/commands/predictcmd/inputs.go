@@ -32,6 +32,7 @@ type modelInputs struct {
 	columns []tensorView // inputs with their values
 	outputs []tensorName
 	labels  []string // class names, in the order of the probabilities
+	label   itemLabel
 }
 
 type tensorName struct {
@@ -49,6 +50,7 @@ func (s *predictionClient) inputs(
 		Properties struct {
 			Labels, Identity, Image string
 			Ignored, Time           string
+			Item, History           string
 			ImageShape              string `json:"image_shape"`
 		}
 	}
@@ -98,7 +100,8 @@ func (s *predictionClient) inputs(
 		}
 	}
 	a.columns, err = parseInputs(columns, ignored, values)
-	return a, err
+	a.label = itemLabel{meta.Properties.Item, meta.Properties.History}
+	return a, cmp.Or(a.label.check(values), err)
 }
 
 // parseInputs converts KEY=VALUE arguments into the input tensors for one row. It skips the keys of

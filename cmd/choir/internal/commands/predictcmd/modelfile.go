@@ -1,6 +1,7 @@
 package predictcmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -41,10 +42,15 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 			return err
 		}
 	}
+	var label itemLabel
+	if history := schemas.PurchaseHistory(schema); history != nil {
+		label = itemLabel{history.Of, history.Name}
+	}
 	inputs, err := parseInputs(known, append(schema.Ignore, schema.Label), c.Values)
 	if err != nil {
-		return err
+		return cmp.Or(label.check(c.Values), err)
 	}
+	label.warn(t, c.Values)
 	values := map[string]any{}
 	for _, in := range inputs {
 		values[in.Name] = in.Data[0]
@@ -74,6 +80,10 @@ func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, err
 	if c.URL != "" || c.Token != "" || c.CA != "" {
 		return nil, usererr.Usage("--url, --token-file and --ca cannot be used with a model file",
 			"omit these flags: choir predict "+filepath.Base(c.Name)+" KEY=VALUE …")
+	}
+	if c.OnlyNew {
+		return nil, usererr.Usage("--only-new needs a node, because a model file has no purchases",
+			"list the customer's items with --exclude")
 	}
 	if c.Items < 1 {
 		return nil, usererr.Usage(fmt.Sprintf("--items is %d; expected at least 1", c.Items), "")

@@ -34,8 +34,9 @@ type Command struct {
 	Reasons    bool     `help:"Also list the inputs that contributed most to the prediction."`
 	Shared     bool     `help:"Use the federated model, even if the node has a personal model."`
 	Items      int      `short:"k" default:"10" help:"Number of items to recommend."`
-	Exclude    []string `help:"Items that must not be recommended, such as those that are sold out." placeholder:"ITEM"`
+	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM"`
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM"`
+	OnlyNew    bool     `help:"Recommend only items that the customer has not bought before."`
 	Values     []string `arg:"" optional:"" help:"A data file, - for standard input, or KEY=VALUE for each input. Omitted inputs are treated as missing values." placeholder:"FILE|KEY=VALUE"`
 
 	Format string        `help:"Format of the data file: csv, jsonl or text. By default, csv and jsonl are detected; text must be specified." enum:"csv,jsonl,text," default:""`
@@ -59,6 +60,9 @@ import.
 With KEY=VALUE arguments, the command makes one prediction: choir predict purchase pages=12
 weekend=true. Keep the prediction's id for choir feedback. For an image model, pass the path of a
 PNG or JPEG file: choir predict pets cat.jpg.
+
+A recommender predicts a customer's next purchases for customer=ID, and the items that go with others
+for history="ITEM ITEM". Use your schema's names for these two columns.
 
 By default, the node on this machine makes the predictions. A model file from choir train or choir
 model pull works without a node: choir predict purchase.safetensors visits.csv.
@@ -114,9 +118,13 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	inputs.label.warn(t, c.Values)
 	parameters := map[string]any{"k": c.Items, "exclude": c.Exclude, "candidates": c.Candidates}
 	if c.Shared {
 		parameters["answer"] = "shared"
+	}
+	if c.OnlyNew {
+		parameters["only_new"] = true
 	}
 	request := map[string]any{"inputs": inputs.columns, "parameters": parameters}
 	if c.Reasons {

@@ -36,7 +36,7 @@ type scorer struct {
 
 func (c *Command) scoringOptions() scoring.Request {
 	return scoring.Request{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
-		Candidates: c.Candidates}
+		Candidates: c.Candidates, OnlyNew: c.OnlyNew}
 }
 
 // fileScorer returns a scorer that uses a model file.

@@ -65,12 +65,20 @@ func predictExample(
 	e := &example{}
 	for _, c := range schema.Columns {
 		i := slices.IndexFunc(known.Inputs, func(in tensor) bool { return in.Name == c.Name })
-		if i < 0 || c.Of != "" || c.Key || c.Owner || len(e.Inputs) >= maxExampleInputs && !c.Required {
+		enough := len(e.Inputs) >= maxExampleInputs || schema.Baskets
+		if i < 0 || c.Of != "" || c.Key || c.Owner || enough && !c.Required ||
+			schema.Baskets && !c.Feature() {
 			continue
 		}
 		if value := exampleValue(c, known.Inputs[i].Datatype); value != nil {
 			e.Inputs = append(e.Inputs, tensor{c.Name, known.Inputs[i].Datatype, []int{1}, []any{value}})
 		}
+	}
+	// The fictitious customer has no purchases, so ask what goes with an item.
+	if schema.Baskets {
+		label := schema.LabelColumn()
+		e.Inputs = append(e.Inputs, tensor{schemas.PurchaseHistory(schema).Name, "BYTES", []int{1},
+			[]any{schemas.ToText(label, []float64{label.Min})}})
 	}
 	// Give up if no input value could be generated, unless the schema has history columns. A model
 	// with such columns, such as a recommender, can predict from the customer ID alone.
