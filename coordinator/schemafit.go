@@ -20,6 +20,7 @@ func (c *Coordinator) addSchemaFit(
 	if misfit == nil {
 		return
 	}
+	misfit.Baskets = j.Declared().Family.Baskets
 	table := "TABLE"
 	if reads, err := state.Reads(spec); err == nil {
 		table = reads.Table

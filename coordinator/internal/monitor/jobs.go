@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/eval/review"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/schemafit"
@@ -87,7 +86,7 @@ func (a *assessor) checkJob(j *state.Job) {
 	if s.UpdateAwaitsApproval(j) {
 		add(overview.Approval, "has an update that is waiting for an officer's approval", approve)
 	}
-	if left := describeUncovered(j.Review); left != "" && spec.EveryMs > 0 && j.Update == nil {
+	if left := describeUncovered(j); left != "" && spec.EveryMs > 0 && j.Update == nil {
 		add(overview.Schema, "has a schema that does not cover the nodes' rows: "+left,
 			"if the values are correct, add them to the schema named in the job file and run choir "+
 				"job update "+j.Name+" JOBFILE; to list a node's values, run choir data schema on "+
@@ -101,15 +100,25 @@ func (a *assessor) checkJob(j *state.Job) {
 // schema.
 const minUncoveredRows, uncoveredOneIn = 30, 100
 
+// newItemsOneIn replaces uncoveredOneIn for a basket recommender, whose nodes serve new items.
+const newItemsOneIn = 10
+
 // describeUncovered describes the data that a job's schema does not cover, such as new categories.
-// It lists only the columns in which enough rows are affected to raise an alert. r may be nil.
-func describeUncovered(r *review.Review) string {
+// It lists only the columns in which enough rows are affected to raise an alert.
+func describeUncovered(j *state.Job) string {
+	r := j.Review
 	if r == nil {
 		return ""
 	}
 	var rows, leftOut int64
 	for _, n := range r.Rows {
 		rows += n
+	}
+	if j.Declared().Family.Baskets {
+		if r.LeftOutRows < max(minUncoveredRows, rows/newItemsOneIn) {
+			return ""
+		}
+		return schemafit.DescribeNewItems(r.LeftOutRows)
 	}
 	var columns []schemafit.Column
 	for _, c := range r.Columns {

@@ -41,6 +41,7 @@ type Job struct {
 	CheckedRows int64     `json:"checked_rows,omitempty"`
 	Columns     []Column  `json:"columns,omitempty"`
 	Odd         []Outlier `json:"odd_nodes,omitempty"`
+	Baskets     bool      `json:"-"` // whether the job trains a basket recommender
 }
 
 // MaxNamed is the maximum number of columns or nodes listed in a message.
@@ -98,7 +99,11 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 			"use a different unit, such as cents, ask the node owner to convert the values and import the "+
 			"rows again; then "+learn)
 	}
-	if left := DescribeExcluded(j.LeftOutRows, j.Columns); left != "" {
+	if j.Baskets && j.LeftOutRows > 0 {
+		lines = append(lines, fmt.Sprintf("%s; to train on them, run %s on such a node, and then %s",
+			DescribeNewItems(j.LeftOutRows), ExportCommand(table), widen))
+	}
+	if left := DescribeExcluded(j.LeftOutRows, j.Columns); left != "" && !j.Baskets {
 		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; if the "+
 			"rows are correct, run %s on a node that has them, and then %s",
 			left, ExportCommand(table), widen))
@@ -109,6 +114,13 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 // ExportCommand returns the command that writes a table's schema to a file for use in a job.
 func ExportCommand(table string) string {
 	return "choir data schema --table " + table + " -o json > FILE"
+}
+
+// DescribeNewItems replaces DescribeExcluded for a basket recommender. It reads rows in the table's
+// own schema, so only unlisted items affect it.
+func DescribeNewItems(rows int64) string {
+	return "the federated model lacks the new items in " + format.Count(rows, "row") +
+		"; only nodes that sold them can recommend them, and only with personalise on"
 }
 
 // DescribeExcluded describes the rows and values that a schema excludes, with the most affected

@@ -25,6 +25,8 @@ type Findings struct {
 	Odd []schemafit.Outlier `json:"odd,omitempty"`
 	// Told is true if the columns in Odd are reported to the coordinators.
 	Told bool `json:"told,omitempty"`
+	// Baskets is true for a basket recommender. LeftOutRows then counts the rows with new items.
+	Baskets bool `json:"baskets,omitempty"`
 }
 
 // Lines formats the findings and their fixes for the node owner.
@@ -38,7 +40,12 @@ func (f Findings) Lines() (lines []string) {
 		}
 		lines = append(lines, line)
 	}
-	if len(f.LeftOut) > 0 {
+	if f.Baskets && f.LeftOutRows > 0 {
+		lines = append(lines, fmt.Sprintf("job %s: %s. To train on them, run %s and send FILE to the "+
+			"job's operator", f.Job, schemafit.DescribeNewItems(f.LeftOutRows),
+			schemafit.ExportCommand(f.Table)))
+	}
+	if len(f.LeftOut) > 0 && !f.Baskets {
 		lines = append(lines, fmt.Sprintf("the schema of job %s does not fully cover this node's %d "+
 			"rows: %s. If the rows are correct, run %s and send FILE to the job's operator, who can run "+
 			"choir job show %s to see what to do with it", f.Job, f.Rows,
@@ -64,7 +71,7 @@ func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Finding
 			}
 		}
 	}
-	f := Findings{Job: j.Job, Table: table.Name,
+	f := Findings{Job: j.Job, Table: table.Name, Baskets: j.Baskets,
 		Rows: int64(rows.Count(store.Train) + rows.Count(store.Validation))}
 	left, arrived := newExclusionCounter(table, j.schema), int64(0)
 	if len(numbers)+len(left.mismatches) == 0 {

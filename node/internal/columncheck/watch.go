@@ -37,6 +37,7 @@ type Job struct {
 	Name, Model     string
 	Schema          *schemas.Schema
 	Masked, Private bool
+	Baskets         bool // whether the job trains a basket recommender
 }
 
 // Watch tracks the latest job of each model, and rechecks the job's table whenever the table
@@ -68,6 +69,7 @@ type Watch struct {
 type trackedJob struct {
 	Job, Model string
 	Plain      bool
+	Baskets    bool     `json:",omitempty"`
 	Digest     [32]byte // digest of the schema and the statistics
 	Schema     json.RawMessage
 	Usual      map[string]typicalBounds `json:",omitempty"`
@@ -160,7 +162,7 @@ func (w *Watch) Follow(ctx context.Context, job Job, stats *schemas.Statistics) 
 // with the same statistics.
 func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 	j := &trackedJob{Job: job.Name, Model: job.Model, Plain: !job.Masked && !job.Private,
-		Schema: job.Schema.Encode(), schema: job.Schema}
+		Schema: job.Schema.Encode(), schema: job.Schema, Baskets: job.Baskets}
 	if stats != nil {
 		j.Digest = sha256.Sum256(slices.Concat(j.Schema, stats.Encode()))
 	}
@@ -320,7 +322,8 @@ func delayAfterScan(read time.Duration) time.Duration {
 }
 
 func (w *Watch) logChanges(before, now Findings) {
-	if slices.Equal(before.Odd, now.Odd) && len(before.LeftOut) == len(now.LeftOut) {
+	// New items are normal for a basket recommender.
+	if slices.Equal(before.Odd, now.Odd) && (now.Baskets || len(before.LeftOut) == len(now.LeftOut)) {
 		return
 	}
 	for _, line := range now.Lines() {
