@@ -118,7 +118,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		if err != nil {
 			return err
 		}
-		w.Evaluation.dropHistograms()
+		if !rel.IsBaskets() { // Standing needs its few sums
+			w.Evaluation.dropHistograms()
+		}
 		rel.Variants = append(rel.Variants, w)
 	}
 	if o := t.RecallOf(rel.Blobs()...); o != nil {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"choir.example/internal/basket"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/model/task"
@@ -12,7 +13,10 @@ import (
 func (s *State) Standing(r Release) *choirv1.Standing {
 	e, out := r.Variants[0].Evaluation, &choirv1.Standing{Backtest: r.Backtest.Message()}
 	why := baseline.WhyUnknown(r.MadeUp)
-	if !r.MadeUp && e.primaryMetric(r.Task()) != task.Unknown {
+	if r.IsBaskets() && e.Examples > 0 {
+		out.Metric, out.Baseline, why = baseline.JudgeBaskets(e.Examples, e.Sums)
+		out.Baskets = &choirv1.EvaluationSum{Examples: e.Examples, Sums: e.Sums}
+	} else if !r.MadeUp && e.primaryMetric(r.Task()) != task.Unknown {
 		out.Metric, out.Baseline, why = e.Baseline.Judge(r.Task(), e.Figures(r.Task()), e.Examples)
 		// In a job without a schema, the trainers decide which examples they evaluate.
 		j := s.Jobs[r.Job]
@@ -22,3 +26,6 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 	out.Reason, out.Cause = reasonpb.Encode(why)
 	return out
 }
+
+// IsBaskets reports whether the release is a basket recommender.
+func (r *Release) IsBaskets() bool { return r.Label == basket.Kind }

@@ -41,6 +41,7 @@ var templateFuncs = template.FuncMap{
 	"relative": overview.RelativeTime,
 	"nextRun":  overview.NextRun,
 	"drift":    overview.DescribeDrift,
+	"metrics":  metricfmt.List,
 	"standing": metricfmt.StandingOf,
 
 	"unnamed": func(all uint32, named []string) int { return max(int(all)-len(named), 0) },

@@ -168,7 +168,7 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	labelTask := jobspec.Task(spec)
 	b := jobBody{jobRow: row, Charts: learningCurves(labelTask, j.Rounds), Facts: factsOf(spec),
 		Pager:   p,
-		Columns: metricValues(labelTask, latestEvaluation(j.Rounds)), Notes: j.Notes(), Groups: latestGroups(j)}
+		Columns: metricColumns(labelTask, latestEvaluation(j.Rounds)), Notes: j.Notes(), Groups: latestGroups(j)}
 	b.Notes = append(b.Notes, j.DroppedNotes()...)
 	b.Notes = append(b.Notes, timesOf(j)...)
 	b.Facts = append(b.Facts, fact{"Coordinators receive", j.Stated().Masks.String()})
@@ -179,7 +179,7 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	slices.Reverse(newest)
 	for _, r := range pageSlice(p, newest) {
 		e, _ := startEvaluation(r)
-		b.Attempts = append(b.Attempts, attemptRow{r, metricValues(labelTask, e), r.Reason, maskingOf(r)})
+		b.Attempts = append(b.Attempts, attemptRow{r, metricColumns(labelTask, e), r.Reason, maskingOf(r)})
 	}
 	for _, r := range newest {
 		for _, node := range slices.Sorted(maps.Keys(r.Incidents)) {

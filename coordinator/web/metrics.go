@@ -36,6 +36,18 @@ func metricValues(labelTask task.Task, e state.Evaluation) (all []metricValue) {
 	return all
 }
 
+// metricColumns returns the metrics for a table. For a basket recommender, it keeps only those of
+// whole baskets. The release's standing shows the slices.
+func metricColumns(labelTask task.Task, e state.Evaluation) []metricValue {
+	all := metricValues(labelTask, e)
+	if i := slices.IndexFunc(labelTask.Figures(), isBuyAgain); i >= 0 {
+		return all[:i+1]
+	}
+	return all
+}
+
+func isBuyAgain(f task.Figure) bool { return f.Key == "buy_again" }
+
 // meanRatio formats the calibration metric that is shown for differentially private models: the
 // ratio of the mean prediction to the mean label.
 func meanRatio(e state.Evaluation) metricValue {
@@ -106,10 +118,14 @@ func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []templa
 			}
 		}
 	}
+	rows := "validation splits"
+	if slices.ContainsFunc(all, isBuyAgain) {
+		rows = "newest baskets"
+	}
 	titles, last := metricValues(labelTask, latestEvaluation(rounds)), len(all)-1
 	for i := range lines {
 		if len(lines[i].X) > 0 && (len(charts) == 0 || i == last) {
-			c := plot.Chart{Title: titles[i].Title + " on the nodes' validation splits", XLabel: "round",
+			c := plot.Chart{Title: titles[i].Title + " on the nodes' " + rows, XLabel: "round",
 				Lines: lines[i : i+1]}
 			// Treating the chart as trusted HTML is safe, because the SVG method escapes all text
 			// in it.

@@ -94,10 +94,10 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		// release. This way, each release has only one URL.
 		return view{}, errNotFound
 	}
-	body := releaseBody{Release: rel, Columns: metricValues(rel.Task(), state.Evaluation{}),
+	body := releaseBody{Release: rel, Columns: metricColumns(rel.Task(), state.Evaluation{}),
 		Standing: s.Standing(rel)}
 	for _, v := range rel.Variants {
-		body.Rows = append(body.Rows, variantRow{v, metricValues(rel.Task(), v.Evaluation)})
+		body.Rows = append(body.Rows, variantRow{v, metricColumns(rel.Task(), v.Evaluation)})
 	}
 	if rel.Variants[0].Evaluation.MeanRatio > 0 {
 		body.Columns = append(body.Columns, meanRatio(state.Evaluation{}))
@@ -105,7 +105,9 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 			body.Rows[i].Figures = append(row.Figures, meanRatio(row.Evaluation))
 		}
 	}
-	if !rel.MadeUp {
+	if rel.IsBaskets() {
+		body.Basis = rollout.NewestBaskets
+	} else if !rel.MadeUp {
 		e := rel.Variants[0].Evaluation
 		body.Basis = rollout.DescribeEvaluationData(e.Nodes, e.Examples, !rel.Judge.All())
 	}

@@ -145,6 +145,7 @@ const (
 // Reasons why a release is not known to be better than its baseline.
 const (
 	AtBaseline      Code = "AT_BASELINE"
+	BelowBaseline   Code = "BELOW_BASELINE"
 	TooFewEvaluated Code = "TOO_FEW_EVALUATED"
 	BaselineUnknown Code = "BASELINE_UNKNOWN"
 	NeedsPublicRows Code = "NEEDS_PUBLIC_ROWS"

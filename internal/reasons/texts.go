@@ -141,7 +141,8 @@ var texts = map[Code]string{
 	WorseForRows: "the new model is clearly worse for %s of %s nodes, and those nodes hold most of " +
 		"the %s evaluated rows; %s",
 
-	AtBaseline: "the model is not clearly better than %s on %s",
+	AtBaseline:    "the model is not clearly better than %s on %s",
+	BelowBaseline: "the model is clearly worse than %s on %s",
 	TooFewEvaluated: "the model was evaluated on too few rows to compare it with a baseline: %s, " +
 		"but at least %s are needed",
 	BaselineUnknown: "the baseline is unknown, because the release was not evaluated on a table's " +

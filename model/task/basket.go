@@ -31,11 +31,13 @@ func (basketTask) Figures() []Figure {
 		{"hr@10", "HR@10", false, accuracy.compute},
 		mean("popularity", "popularity", basket.SumPopular, allBaskets),
 		mean("buy_again", "buy-again", basket.SumBuyAgain, allBaskets),
-		mean("new_ndcg@10", "new items", basket.SumNewServed, basket.SumNew),
-		mean("new_popularity", "new items, popularity", basket.SumNewPopular, basket.SumNew),
-		mean("short_ndcg@10", "short history", basket.SumShortServed, basket.SumShort),
-		mean("short_popularity", "short history, popularity", basket.SumShortPopular, basket.SumShort),
-		mean("short_buy_again", "short history, buy-again", basket.SumShortBuyAgain, basket.SumShort),
+		mean("new_ndcg@10", "NDCG@10 on new items", basket.SumNewServed, basket.SumNew),
+		mean("new_popularity", "popularity on new items", basket.SumNewPopular, basket.SumNew),
+		mean("short_ndcg@10", "NDCG@10 on short histories", basket.SumShortServed, basket.SumShort),
+		mean("short_popularity", "popularity on short histories",
+			basket.SumShortPopular, basket.SumShort),
+		mean("short_buy_again", "buy-again on short histories",
+			basket.SumShortBuyAgain, basket.SumShort),
 		{"loss", "ranking loss", true, loss.compute},
 	}
 }

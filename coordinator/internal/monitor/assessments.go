@@ -3,6 +3,7 @@ package monitor
 import (
 	"hash/maphash"
 	"math"
+	"slices"
 	"sync"
 
 	"choir.example/internal/eval/livequality"
@@ -47,6 +48,9 @@ func (c *Assessments) of(
 		}
 		maphash.WriteComparable(&h, [...]string{n.Node, n.Condition.Metric})
 		maphash.WriteComparable(&h, figures)
+		for _, value := range slices.Concat(n.Condition.Popularity, n.Condition.BuyAgain) {
+			maphash.WriteComparable(&h, value)
+		}
 	}
 	last, _ := c.byModel.Load(model)
 	if last, ok := last.(cachedAssessment); ok && last.inputs == h.Sum64() {

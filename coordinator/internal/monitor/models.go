@@ -137,7 +137,9 @@ func validationMetric(r state.Release) *choirv1.Figure {
 func (a *assessor) addNode(n Node, views map[string]*modelView) {
 	reported := n.Condition.GetModels()
 	for _, m := range reported {
-		if v := views[m.Model]; v != nil && len(m.Days) > 0 {
+		// The NDCG of next baskets must not be mixed with that of a sequence model.
+		v := views[m.Model]
+		if v != nil && len(m.Days) > 0 && livequality.HasBaselines(m) == v.release.IsBaskets() {
 			v.series = append(v.series, livequality.NodeReport{Node: n.Name, Condition: m})
 			if a.isRecent(m.Days[len(m.Days)-1]) && m.Release <= v.Release {
 				v.LiveRelease = max(v.LiveRelease, m.Release)
@@ -200,6 +202,7 @@ func (a *assessor) addLiveQuality(v *modelView) {
 	}
 	found := a.Assessments.of(v.Model, metric, metric == atRelease, livequality.DayOf(a.Now), v.series)
 	v.Live, v.LiveRows, v.LiveNodes, v.liveWeight = found.Live, found.Rows, found.Nodes, found.Weight
+	v.LiveBaselines = found.Baselines
 	v.Curve, v.degradations, v.Blind = found.Curve, found.Degradations, v.unreported.String()
 	if v.Live == nil && v.Blind == "" {
 		v.Blind = "no node that serves the model reports metrics"

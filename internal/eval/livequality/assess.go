@@ -28,6 +28,8 @@ type Assessment struct {
 	Weight       float64 // total weight of these rows; see Score.Weight
 	Nodes        uint32
 	Degradations []Degradation
+	// Baselines holds a basket recommender's baselines on the same rows as Live.
+	Baselines []*choirv1.Figure
 }
 
 // Degradation is a drop in model quality that raises an alert.
@@ -83,6 +85,9 @@ func Assess(
 	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
 		Millionths: int64(math.Round(min(value, 1e12) * 1e6))}
 	a.Weight = live.Weight
+	if recent[0].baskets {
+		a.Baselines = live.baselines()
+	}
 	a.Rows, a.Degradations = uint64(live.Rows), detectDegradations(metric, recent, value)
 	if hasValue && (len(a.Degradations) == 0 || !a.Degradations[0].Fleet) {
 		if degradation, found := belowReleaseMetric(metric, recent, value); found {
@@ -94,8 +99,9 @@ func Assess(
 
 // series holds the daily values of a metric that one node has reported, oldest first.
 type series struct {
-	node   string
-	points []point
+	node    string
+	points  []point
+	baskets bool // see HasBaselines
 	// baselines[i] is the node's usual level of the metric: the median of its daily values,
 	// excluding the latest spans[i] values. It is on a scale where higher is worse.
 	baselines [len(spans)]float64
@@ -119,12 +125,15 @@ func newSeries(n NodeReport, key string, today uint32) series {
 	if m.GetMetric() != key {
 		return series{}
 	}
-	s := series{node: n.Node, points: make([]point, 0, len(m.GetDays()))}
+	s := series{node: n.Node, points: make([]point, 0, len(m.GetDays())), baskets: HasBaselines(m)}
 	for i, day := range m.GetDays() {
 		value := float64(m.Values[i])
+		score := NewScore(key, value, int64(m.Rows[i]), float64(m.Weights[i]))
+		if s.baskets {
+			score = score.WithBaselines(float64(m.Popularity[i]), float64(m.BuyAgain[i]))
+		}
 		if day <= today+1 {
-			s.points = append(s.points, point{
-				NewScore(key, value, int64(m.Rows[i]), float64(m.Weights[i])), day, badness(key, value)})
+			s.points = append(s.points, point{score, day, badness(key, value)})
 		}
 	}
 	s.baselines = s.baselineMedians()

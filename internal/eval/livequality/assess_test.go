@@ -32,7 +32,7 @@ func errorsOf(noise func(rng *rand.Rand, day int) float64) world {
 				}
 				sum += off * off
 			}
-			return Score{int64(rows), float64(rows), sum}
+			return Score{Rows: int64(rows), Weight: float64(rows), Sum: sum}
 		}}
 }
 
@@ -62,7 +62,7 @@ var worlds = map[string]world{
 		}},
 	"accuracy": {&choirv1.Figure{Key: "accuracy", Title: "accuracy"},
 		func(rng *rand.Rand, node, _, rows int, broken bool) Score {
-			s, right := Score{int64(rows), float64(rows), 0}, .97-.05*float64(node%4)
+			s, right := Score{Rows: int64(rows), Weight: float64(rows), Sum: 0}, .97-.05*float64(node%4)
 			if broken {
 				right -= .3
 			}

@@ -63,6 +63,7 @@ func sanitizeModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
 	out := &choirv1.ModelCondition{Model: printable(m.GetModel()), Metric: printable(m.GetMetric()),
 		Release: m.GetRelease()}
 	n := min(len(m.GetDays()), len(m.GetRows()), len(m.GetWeights()), len(m.GetValues()))
+	baselines := HasBaselines(m)
 	for i := max(n-MaxPoints, 0); i < n; i++ {
 		value, kept := float64(m.Values[i]), len(out.Days)
 		if !(value >= 0) || math.IsInf(value, 0) || value > 1 && !isErrorMetric(out.Metric) ||
@@ -72,6 +73,10 @@ func sanitizeModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
 		}
 		out.Days, out.Rows = append(out.Days, m.Days[i]), append(out.Rows, m.Rows[i])
 		out.Weights, out.Values = append(out.Weights, m.Weights[i]), append(out.Values, m.Values[i])
+		if baselines {
+			out.Popularity = append(out.Popularity, m.Popularity[i])
+			out.BuyAgain = append(out.BuyAgain, m.BuyAgain[i])
+		}
 	}
 	for _, d := range truncate(m.GetDrifted(), MaxDrifted) {
 		out.Drifted = append(out.Drifted, &choirv1.DriftedColumn{Column: printable(d.GetColumn()),

@@ -23,6 +23,9 @@ type Score struct {
 	// for the rows.
 	Weight float64 `json:"weight"`
 	Sum    float64 `json:"sum"` // weighted sum of the metric, or of its square for RMSE
+	// Popularity and BuyAgain are like Sum, for the baselines of a basket recommender.
+	Popularity float64 `json:"popularity,omitempty"`
+	BuyAgain   float64 `json:"buy_again,omitempty"`
 }
 
 // ScoreOf converts an evaluation to a Score. For an AUC, the score's weight is positives ×
@@ -49,19 +52,20 @@ func NewScore(key string, value float64, rows int64, weight float64) Score {
 	if key == "rmse" {
 		value *= value
 	}
-	return Score{rows, weight, weight * value}
+	return Score{Rows: rows, Weight: weight, Sum: weight * value}
 }
 
 // InGroups returns the score for rows that form the given number of groups, such as orders. Rows of
 // one group are not independent, so the weight, from which standard errors follow, counts groups.
 func (s Score) InGroups(groups int) Score {
 	share := min(float64(groups)/float64(max(s.Rows, 1)), 1)
-	return Score{s.Rows, s.Weight * share, s.Sum * share}
+	return Score{s.Rows, s.Weight * share, s.Sum * share, s.Popularity * share, s.BuyAgain * share}
 }
 
 // Plus returns the combined score of the rows in s and o.
 func (s Score) Plus(o Score) Score {
-	return Score{s.Rows + o.Rows, s.Weight + o.Weight, s.Sum + o.Sum}
+	return Score{s.Rows + o.Rows, s.Weight + o.Weight, s.Sum + o.Sum, s.Popularity + o.Popularity,
+		s.BuyAgain + o.BuyAgain}
 }
 
 // MinRows is the minimum number of labelled rows that a score must be based on before it is

@@ -90,9 +90,12 @@ func (q Quality) First() *choirv1.Figure {
 }
 
 // Others formats all metrics except the primary one, such as "macro F1 0.871, cross entropy 0.512".
-func (q Quality) Others() string {
+func (q Quality) Others() string { return List(q.Figures[min(1, len(q.Figures)):]) }
+
+// List formats metrics with their titles.
+func List(metrics []*choirv1.Figure) string {
 	var each []string
-	for _, f := range q.Figures[min(1, len(q.Figures)):] {
+	for _, f := range metrics {
 		each = append(each, f.Title+" "+Text(f))
 	}
 	return strings.Join(each, ", ")

@@ -16,6 +16,7 @@ import (
 type Standing struct {
 	Baseline *baselineView `json:"baseline,omitempty"`
 	Backtest *backtestView `json:"backtest,omitempty"`
+	Baskets  *Baskets      `json:"baskets,omitempty"`
 }
 
 type baselineView struct {
@@ -25,7 +26,7 @@ type baselineView struct {
 	Metric  string   `json:"metric,omitempty"`
 	Model   *float64 `json:"model"`           // the release's value of the metric
 	Value   *float64 `json:"value"`           // the baseline's value on the same rows
-	Split   string   `json:"split,omitempty"` // random or public
+	Split   string   `json:"split,omitempty"` // random, public or newest_baskets
 	title   string
 	fix     string // empty unless the verdict calls for a warning
 }
@@ -46,9 +47,14 @@ func StandingOf(s *choirv1.Standing) Standing {
 	}
 	b := &baselineView{Verdict: "unknown", Reason: why.String(), Metric: s.GetMetric().GetKey(),
 		Model: valueOf(s.GetMetric()), Value: valueOf(s.GetBaseline()), title: s.GetMetric().GetTitle()}
+	baskets := BasketsOf(s.GetBaskets().GetExamples(), s.GetBaskets().GetSums())
 	switch {
 	case why == nil:
 		b.Verdict = "better"
+	case why.Is(reasons.BelowBaseline):
+		b.Verdict, b.fix = "not_better", basketsBelowBaselineFix
+	case why.Is(reasons.AtBaseline) && baskets != nil:
+		b.Verdict, b.fix = "not_better", basketsAtBaselineFix
 	case why.Is(reasons.AtBaseline):
 		b.Verdict, b.fix = "not_better", BaselineFix
 	case why.Is(reasons.TooFewEvaluated) && s.Public:
@@ -56,12 +62,15 @@ func StandingOf(s *choirv1.Standing) Standing {
 	case why.Is(reasons.TooFewEvaluated):
 		b.Verdict, b.fix = "too_few_rows", "import more rows, and train again"
 	}
-	if s.GetRandomSplit() {
+	switch {
+	case baskets != nil:
+		b.Split = "newest_baskets"
+	case s.GetRandomSplit():
 		b.Split = "random"
-	} else if s.GetPublic() {
+	case s.GetPublic():
 		b.Split = "public"
 	}
-	out := Standing{Baseline: b}
+	out := Standing{Baseline: b, Baskets: baskets}
 	if t := s.GetBacktest(); t != nil {
 		out.Backtest = &backtestView{t.Metric, float64(t.Value) / 1e6, float64(t.Baseline) / 1e6,
 			t.Rows, t.From}
@@ -89,7 +98,7 @@ func (s Standing) Warning() (text, fix string) {
 	return s.Baseline.Reason, s.Baseline.fix
 }
 
-// Summary returns a line each for the validation metric and the backtest, with their baselines.
+// Summary returns lines for the validation metric and the backtest, with their baselines.
 func (s Standing) Summary() (lines []string) {
 	b := s.Baseline
 	if b == nil {
@@ -97,6 +106,8 @@ func (s Standing) Summary() (lines []string) {
 	}
 	rows := map[string]string{"random": "a random split", "public": "public rows"}[b.Split]
 	switch {
+	case s.Baskets != nil:
+		lines = s.Baskets.Lines(b.title + " on each node's newest baskets")
 	case b.Model != nil && b.Value != nil && rows != "":
 		lines = append(lines, versus(b.title, *b.Model, rows, *b.Value))
 	case b.Model != nil && rows != "":

@@ -22,3 +22,6 @@ func DescribeEvaluationData(nodes, rows int64, newest bool) string {
 	return fmt.Sprintf("measured on all %s of %s", format.Count(rows, "validation row"),
 		format.Count(nodes, "node"))
 }
+
+// NewestBaskets replaces DescribeEvaluationData for a basket recommender.
+const NewestBaskets = "measured on each node's newest baskets"

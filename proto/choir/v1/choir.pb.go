@@ -6063,9 +6063,12 @@ type Standing struct {
 	RandomSplit bool                   `protobuf:"varint,3,opt,name=random_split,json=randomSplit,proto3" json:"random_split,omitempty"` // true if the rows are the nodes' validation splits
 	Public      bool                   `protobuf:"varint,4,opt,name=public,proto3" json:"public,omitempty"`                              // true if the rows are the job's public validation set
 	// Why the release is not known to be better than the baseline; empty if it is clearly better.
-	Reason        string    `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	Cause         *Reason   `protobuf:"bytes,6,opt,name=cause,proto3" json:"cause,omitempty"`
-	Backtest      *Backtest `protobuf:"bytes,7,opt,name=backtest,proto3" json:"backtest,omitempty"`
+	Reason   string    `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cause    *Reason   `protobuf:"bytes,6,opt,name=cause,proto3" json:"cause,omitempty"`
+	Backtest *Backtest `protobuf:"bytes,7,opt,name=backtest,proto3" json:"backtest,omitempty"`
+	// For a basket recommender: the examples and sums of its evaluation on each node's newest
+	// baskets. They include its baselines; see internal/basket.
+	Baskets       *EvaluationSum `protobuf:"bytes,8,opt,name=baskets,proto3" json:"baskets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6145,6 +6148,13 @@ func (x *Standing) GetCause() *Reason {
 func (x *Standing) GetBacktest() *Backtest {
 	if x != nil {
 		return x.Backtest
+	}
+	return nil
+}
+
+func (x *Standing) GetBaskets() *EvaluationSum {
+	if x != nil {
+		return x.Baskets
 	}
 	return nil
 }
@@ -18458,11 +18468,15 @@ type ModelCondition struct {
 	Days []uint32 `protobuf:"varint,2,rep,packed,name=days,proto3" json:"days,omitempty"`
 	Rows []uint32 `protobuf:"varint,3,rep,packed,name=rows,proto3" json:"rows,omitempty"` // number of rows, rounded down to two significant digits
 	// Weights for averaging, rounded like rows; see internal/eval/livequality.
-	Weights       []uint32         `protobuf:"varint,4,rep,packed,name=weights,proto3" json:"weights,omitempty"`
-	Values        []float32        `protobuf:"fixed32,5,rep,packed,name=values,proto3" json:"values,omitempty"` // rounded values of the task's primary metric
-	Metric        string           `protobuf:"bytes,6,opt,name=metric,proto3" json:"metric,omitempty"`          // key of that metric; see Figure.key
-	Drifted       []*DriftedColumn `protobuf:"bytes,7,rep,name=drifted,proto3" json:"drifted,omitempty"`        // at most 8
-	Release       uint64           `protobuf:"varint,8,opt,name=release,proto3" json:"release,omitempty"`       // the release that was evaluated on the last rows of the latest measurement
+	Weights []uint32         `protobuf:"varint,4,rep,packed,name=weights,proto3" json:"weights,omitempty"`
+	Values  []float32        `protobuf:"fixed32,5,rep,packed,name=values,proto3" json:"values,omitempty"` // rounded values of the task's primary metric
+	Metric  string           `protobuf:"bytes,6,opt,name=metric,proto3" json:"metric,omitempty"`          // key of that metric; see Figure.key
+	Drifted []*DriftedColumn `protobuf:"bytes,7,rep,name=drifted,proto3" json:"drifted,omitempty"`        // at most 8
+	Release uint64           `protobuf:"varint,8,opt,name=release,proto3" json:"release,omitempty"`       // the release that was evaluated on the last rows of the latest measurement
+	// For a basket recommender, `rows` counts baskets. These lists then hold the metric of its two
+	// baselines on the same baskets. They are parallel to `values`, and rounded like them.
+	Popularity    []float32 `protobuf:"fixed32,9,rep,packed,name=popularity,proto3" json:"popularity,omitempty"`
+	BuyAgain      []float32 `protobuf:"fixed32,10,rep,packed,name=buy_again,json=buyAgain,proto3" json:"buy_again,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18551,6 +18565,20 @@ func (x *ModelCondition) GetRelease() uint64 {
 		return x.Release
 	}
 	return 0
+}
+
+func (x *ModelCondition) GetPopularity() []float32 {
+	if x != nil {
+		return x.Popularity
+	}
+	return nil
+}
+
+func (x *ModelCondition) GetBuyAgain() []float32 {
+	if x != nil {
+		return x.BuyAgain
+	}
+	return nil
 }
 
 // DriftedColumn reports data drift in a column: its newest values (at least 50) differ from those
@@ -18793,8 +18821,10 @@ type ModelOverview struct {
 	Due         uint32       `protobuf:"varint,15,opt,name=due,proto3" json:"due,omitempty"`                                    // number of nodes that should serve a release
 	Curve       []*LivePoint `protobuf:"bytes,16,rep,name=curve,proto3" json:"curve,omitempty"`                                 // the live metric by day, oldest first
 	// Releases published during the days of the curve, oldest first.
-	Releases      []*ReleasePoint `protobuf:"bytes,17,rep,name=releases,proto3" json:"releases,omitempty"`
-	Standing      *Standing       `protobuf:"bytes,19,opt,name=standing,proto3" json:"standing,omitempty"` // absent if there is no release yet
+	Releases []*ReleasePoint `protobuf:"bytes,17,rep,name=releases,proto3" json:"releases,omitempty"`
+	Standing *Standing       `protobuf:"bytes,19,opt,name=standing,proto3" json:"standing,omitempty"` // absent if there is no release yet
+	// For a basket recommender: its baselines on the baskets that `live` covers.
+	LiveBaselines []*Figure `protobuf:"bytes,20,rep,name=live_baselines,json=liveBaselines,proto3" json:"live_baselines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18958,6 +18988,13 @@ func (x *ModelOverview) GetReleases() []*ReleasePoint {
 func (x *ModelOverview) GetStanding() *Standing {
 	if x != nil {
 		return x.Standing
+	}
+	return nil
+}
+
+func (x *ModelOverview) GetLiveBaselines() []*Figure {
+	if x != nil {
+		return x.LiveBaselines
 	}
 	return nil
 }
@@ -19703,7 +19740,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04loss\x18\x02 \x01(\x03R\x04loss\x12\x16\n" +
 	"\x06groups\x18\x03 \x01(\x03R\x06groups\x12\x1f\n" +
 	"\vrare_groups\x18\x04 \x01(\x03R\n" +
-	"rareGroups\"\x8d\x02\n" +
+	"rareGroups\"\xc0\x02\n" +
 	"\bStanding\x12(\n" +
 	"\x06metric\x18\x01 \x01(\v2\x10.choir.v1.FigureR\x06metric\x12,\n" +
 	"\bbaseline\x18\x02 \x01(\v2\x10.choir.v1.FigureR\bbaseline\x12!\n" +
@@ -19711,7 +19748,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06public\x18\x04 \x01(\bR\x06public\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12&\n" +
 	"\x05cause\x18\x06 \x01(\v2\x10.choir.v1.ReasonR\x05cause\x12.\n" +
-	"\bbacktest\x18\a \x01(\v2\x12.choir.v1.BacktestR\bbacktest\"|\n" +
+	"\bbacktest\x18\a \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x121\n" +
+	"\abaskets\x18\b \x01(\v2\x17.choir.v1.EvaluationSumR\abaskets\"|\n" +
 	"\bBacktest\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x1a\n" +
@@ -20725,7 +20763,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"refused_ms\x18\x05 \x01(\x03R\trefusedMs\x12\x18\n" +
 	"\arefusal\x18\x06 \x01(\tR\arefusal\x12#\n" +
-	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xe5\x01\n" +
+	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xa2\x02\n" +
 	"\x0eModelCondition\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x12\n" +
 	"\x04days\x18\x02 \x03(\rR\x04days\x12\x12\n" +
@@ -20734,7 +20772,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06values\x18\x05 \x03(\x02R\x06values\x12\x16\n" +
 	"\x06metric\x18\x06 \x01(\tR\x06metric\x121\n" +
 	"\adrifted\x18\a \x03(\v2\x17.choir.v1.DriftedColumnR\adrifted\x12\x18\n" +
-	"\arelease\x18\b \x01(\x04R\arelease\"\x81\x01\n" +
+	"\arelease\x18\b \x01(\x04R\arelease\x12\x1e\n" +
+	"\n" +
+	"popularity\x18\t \x03(\x02R\n" +
+	"popularity\x12\x1b\n" +
+	"\tbuy_again\x18\n" +
+	" \x03(\x02R\bbuyAgain\"\x81\x01\n" +
 	"\rDriftedColumn\x12\x16\n" +
 	"\x06column\x18\x01 \x01(\tR\x06column\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\bR\brequests\x12\x10\n" +
@@ -20751,7 +20794,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\apresent\x18\x06 \x01(\rR\apresent\x12\x18\n" +
 	"\aresting\x18\a \x01(\rR\aresting\x12\x1f\n" +
 	"\vblind_spots\x18\b \x03(\tR\n" +
-	"blindSpots\"\xeb\x04\n" +
+	"blindSpots\"\xa4\x05\n" +
 	"\rModelOverview\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1f\n" +
@@ -20774,7 +20817,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03due\x18\x0f \x01(\rR\x03due\x12)\n" +
 	"\x05curve\x18\x10 \x03(\v2\x13.choir.v1.LivePointR\x05curve\x122\n" +
 	"\breleases\x18\x11 \x03(\v2\x16.choir.v1.ReleasePointR\breleases\x12.\n" +
-	"\bstanding\x18\x13 \x01(\v2\x12.choir.v1.StandingR\bstanding\"]\n" +
+	"\bstanding\x18\x13 \x01(\v2\x12.choir.v1.StandingR\bstanding\x127\n" +
+	"\x0elive_baselines\x18\x14 \x03(\v2\x10.choir.v1.FigureR\rliveBaselines\"]\n" +
 	"\tLivePoint\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value\x12\x12\n" +
@@ -21252,311 +21296,313 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	73,  // 77: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
 	34,  // 78: choir.v1.Standing.cause:type_name -> choir.v1.Reason
 	72,  // 79: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
-	75,  // 80: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	76,  // 81: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	77,  // 82: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
-	2,   // 83: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	76,  // 84: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	77,  // 85: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	246, // 86: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	84,  // 87: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	247, // 88: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	89,  // 89: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	248, // 90: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	93,  // 91: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	31,  // 92: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	91,  // 93: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	90,  // 94: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	34,  // 95: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	91,  // 96: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	34,  // 97: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	100, // 98: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	107, // 99: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	199, // 100: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	108, // 101: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	199, // 102: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	199, // 103: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	133, // 104: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	128, // 105: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	62,  // 106: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	65,  // 107: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	51,  // 108: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	51,  // 109: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	72,  // 110: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	130, // 111: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	131, // 112: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	135, // 113: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	153, // 114: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	68,  // 115: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	134, // 116: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	227, // 117: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	228, // 118: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	233, // 119: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	51,  // 120: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	130, // 121: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	37,  // 122: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	79,  // 123: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	79,  // 124: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	71,  // 125: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	34,  // 126: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	30,  // 127: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 128: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	69,  // 129: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	136, // 130: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	78,  // 131: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 132: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	137, // 133: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	173, // 134: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	140, // 135: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	28,  // 136: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	45,  // 137: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	28,  // 138: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 139: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	153, // 140: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	153, // 141: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	152, // 142: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	151, // 143: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	149, // 144: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	235, // 145: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	37,  // 146: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	75,  // 147: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	34,  // 148: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	33,  // 149: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	30,  // 150: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	31,  // 151: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	34,  // 152: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	34,  // 153: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	26,  // 154: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	163, // 155: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	165, // 156: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	166, // 157: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	167, // 158: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	168, // 159: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	171, // 160: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	177, // 161: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	179, // 162: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	180, // 163: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	181, // 164: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	183, // 165: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	184, // 166: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	185, // 167: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	197, // 168: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	186, // 169: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	187, // 170: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	191, // 171: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	192, // 172: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	193, // 173: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	194, // 174: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	196, // 175: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	198, // 176: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	200, // 177: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	202, // 178: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	209, // 179: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	203, // 180: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	204, // 181: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	162, // 182: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	205, // 183: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	206, // 184: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	207, // 185: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	208, // 186: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	15,  // 187: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	195, // 188: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	172, // 189: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	176, // 190: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	210, // 191: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	211, // 192: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	188, // 193: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	201, // 194: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	159, // 195: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	161, // 196: choir.v1.Command.act:type_name -> choir.v1.Act
-	159, // 197: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	74,  // 198: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	160, // 199: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	164, // 200: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	27,  // 201: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	249, // 202: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	51,  // 203: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	170, // 204: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	225, // 205: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	169, // 206: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	72,  // 207: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	28,  // 208: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 209: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	172, // 210: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	28,  // 211: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	174, // 212: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	173, // 213: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	28,  // 214: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	28,  // 215: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	178, // 216: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	28,  // 217: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	28,  // 218: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	28,  // 219: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	69,  // 220: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	182, // 221: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	175, // 222: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	228, // 223: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	28,  // 224: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	34,  // 225: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	28,  // 226: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	68,  // 227: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	69,  // 228: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	28,  // 229: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	225, // 230: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	227, // 231: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	34,  // 232: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	199, // 233: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	199, // 234: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	216, // 235: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	217, // 236: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	19,  // 237: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	221, // 238: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	218, // 239: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	226, // 240: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	226, // 241: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	229, // 242: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	231, // 243: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	230, // 244: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	230, // 245: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	232, // 246: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	236, // 247: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	237, // 248: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	238, // 249: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	241, // 250: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	244, // 251: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	73,  // 252: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	73,  // 253: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	242, // 254: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	243, // 255: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	71,  // 256: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	73,  // 257: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	16,  // 258: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	18,  // 259: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	24,  // 260: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	19,  // 261: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	29,  // 262: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	54,  // 263: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	57,  // 264: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	61,  // 265: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	64,  // 266: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	47,  // 267: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	80,  // 268: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	82,  // 269: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	85,  // 270: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	87,  // 271: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	94,  // 272: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	96,  // 273: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	98,  // 274: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	101, // 275: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	105, // 276: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	109, // 277: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	111, // 278: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	113, // 279: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	103, // 280: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	115, // 281: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	117, // 282: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	126, // 283: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	128, // 284: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	132, // 285: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	132, // 286: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	64,  // 287: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	61,  // 288: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	138, // 289: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	141, // 290: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	119, // 291: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	121, // 292: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	222, // 293: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	125, // 294: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	124, // 295: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	123, // 296: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	62,  // 297: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	142, // 298: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	144, // 299: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	212, // 300: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	214, // 301: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	219, // 302: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 303: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 304: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 305: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	189, // 306: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	223, // 307: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	21,  // 308: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	13,  // 309: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	40,  // 310: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	146, // 311: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	62,  // 312: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	61,  // 313: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	148, // 314: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	154, // 315: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	156, // 316: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	49,  // 317: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	239, // 318: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	17,  // 319: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	17,  // 320: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	25,  // 321: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	20,  // 322: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	38,  // 323: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	56,  // 324: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	58,  // 325: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	62,  // 326: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	65,  // 327: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	48,  // 328: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	81,  // 329: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	83,  // 330: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	86,  // 331: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	88,  // 332: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	95,  // 333: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	97,  // 334: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	99,  // 335: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	102, // 336: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	106, // 337: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	110, // 338: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	112, // 339: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	114, // 340: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	104, // 341: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	116, // 342: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	118, // 343: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	127, // 344: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	129, // 345: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	133, // 346: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	133, // 347: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	65,  // 348: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	62,  // 349: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	139, // 350: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	62,  // 351: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	120, // 352: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	122, // 353: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	62,  // 354: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	65,  // 355: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	65,  // 356: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	129, // 357: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 358: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	143, // 359: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	145, // 360: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	213, // 361: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	215, // 362: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	220, // 363: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 364: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 365: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 366: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	190, // 367: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	224, // 368: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	22,  // 369: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	14,  // 370: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	41,  // 371: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	147, // 372: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	63,  // 373: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	62,  // 374: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	150, // 375: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	155, // 376: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	157, // 377: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	50,  // 378: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	240, // 379: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	319, // [319:380] is the sub-list for method output_type
-	258, // [258:319] is the sub-list for method input_type
-	258, // [258:258] is the sub-list for extension type_name
-	258, // [258:258] is the sub-list for extension extendee
-	0,   // [0:258] is the sub-list for field type_name
+	69,  // 80: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
+	75,  // 81: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	76,  // 82: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	77,  // 83: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 84: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	76,  // 85: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	77,  // 86: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	246, // 87: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	84,  // 88: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	247, // 89: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	89,  // 90: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	248, // 91: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	93,  // 92: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	31,  // 93: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	91,  // 94: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	90,  // 95: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	34,  // 96: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	91,  // 97: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	34,  // 98: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	100, // 99: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	107, // 100: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	199, // 101: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	108, // 102: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	199, // 103: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	199, // 104: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	133, // 105: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	128, // 106: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	62,  // 107: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	65,  // 108: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	51,  // 109: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	51,  // 110: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	72,  // 111: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	130, // 112: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	131, // 113: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	135, // 114: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	153, // 115: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	68,  // 116: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	134, // 117: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	227, // 118: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	228, // 119: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	233, // 120: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	51,  // 121: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	130, // 122: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	37,  // 123: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	79,  // 124: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	79,  // 125: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	71,  // 126: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	34,  // 127: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	30,  // 128: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 129: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	69,  // 130: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	136, // 131: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	78,  // 132: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 133: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	137, // 134: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	173, // 135: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	140, // 136: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	28,  // 137: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	45,  // 138: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	28,  // 139: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 140: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	153, // 141: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	153, // 142: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	152, // 143: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	151, // 144: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	149, // 145: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	235, // 146: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	37,  // 147: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	75,  // 148: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	34,  // 149: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	33,  // 150: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	30,  // 151: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	31,  // 152: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	34,  // 153: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	34,  // 154: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	26,  // 155: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	163, // 156: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	165, // 157: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	166, // 158: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	167, // 159: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	168, // 160: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	171, // 161: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	177, // 162: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	179, // 163: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	180, // 164: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	181, // 165: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	183, // 166: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	184, // 167: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	185, // 168: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	197, // 169: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	186, // 170: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	187, // 171: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	191, // 172: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	192, // 173: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	193, // 174: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	194, // 175: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	196, // 176: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	198, // 177: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	200, // 178: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	202, // 179: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	209, // 180: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	203, // 181: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	204, // 182: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	162, // 183: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	205, // 184: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	206, // 185: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	207, // 186: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	208, // 187: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	15,  // 188: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	195, // 189: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	172, // 190: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	176, // 191: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	210, // 192: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	211, // 193: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	188, // 194: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	201, // 195: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	159, // 196: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	161, // 197: choir.v1.Command.act:type_name -> choir.v1.Act
+	159, // 198: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	74,  // 199: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	160, // 200: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	164, // 201: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	27,  // 202: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	249, // 203: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	51,  // 204: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	170, // 205: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	225, // 206: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	169, // 207: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	72,  // 208: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	28,  // 209: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 210: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	172, // 211: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	28,  // 212: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	174, // 213: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	173, // 214: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	28,  // 215: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	28,  // 216: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	178, // 217: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	28,  // 218: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	28,  // 219: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	28,  // 220: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	69,  // 221: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	182, // 222: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	175, // 223: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	228, // 224: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	28,  // 225: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	34,  // 226: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	28,  // 227: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	68,  // 228: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	69,  // 229: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	28,  // 230: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	225, // 231: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	227, // 232: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	34,  // 233: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	199, // 234: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	199, // 235: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	216, // 236: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	217, // 237: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	19,  // 238: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	221, // 239: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	218, // 240: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	226, // 241: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	226, // 242: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	229, // 243: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	231, // 244: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	230, // 245: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	230, // 246: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	232, // 247: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	236, // 248: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	237, // 249: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	238, // 250: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	241, // 251: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	244, // 252: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	73,  // 253: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	73,  // 254: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	242, // 255: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	243, // 256: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	71,  // 257: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	73,  // 258: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	73,  // 259: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	16,  // 260: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	18,  // 261: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	24,  // 262: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	19,  // 263: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	29,  // 264: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	54,  // 265: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	57,  // 266: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	61,  // 267: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	64,  // 268: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	47,  // 269: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	80,  // 270: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	82,  // 271: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	85,  // 272: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	87,  // 273: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	94,  // 274: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	96,  // 275: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	98,  // 276: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	101, // 277: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	105, // 278: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	109, // 279: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	111, // 280: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	113, // 281: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	103, // 282: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	115, // 283: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	117, // 284: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	126, // 285: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	128, // 286: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	132, // 287: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	132, // 288: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	64,  // 289: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	61,  // 290: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	138, // 291: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	141, // 292: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	119, // 293: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	121, // 294: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	222, // 295: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	125, // 296: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	124, // 297: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	123, // 298: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	62,  // 299: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	142, // 300: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	144, // 301: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	212, // 302: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	214, // 303: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	219, // 304: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 305: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 306: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 307: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	189, // 308: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	223, // 309: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	21,  // 310: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	13,  // 311: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	40,  // 312: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	146, // 313: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	62,  // 314: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	61,  // 315: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	148, // 316: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	154, // 317: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	156, // 318: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	49,  // 319: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	239, // 320: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	17,  // 321: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	17,  // 322: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	25,  // 323: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	20,  // 324: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	38,  // 325: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	56,  // 326: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	58,  // 327: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	62,  // 328: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	65,  // 329: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	48,  // 330: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	81,  // 331: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	83,  // 332: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	86,  // 333: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	88,  // 334: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	95,  // 335: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	97,  // 336: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	99,  // 337: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	102, // 338: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	106, // 339: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	110, // 340: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	112, // 341: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	114, // 342: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	104, // 343: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	116, // 344: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	118, // 345: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	127, // 346: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	129, // 347: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	133, // 348: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	133, // 349: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	65,  // 350: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	62,  // 351: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	139, // 352: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	62,  // 353: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	120, // 354: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	122, // 355: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	62,  // 356: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	65,  // 357: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	65,  // 358: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	129, // 359: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 360: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	143, // 361: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	145, // 362: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	213, // 363: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	215, // 364: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	220, // 365: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 366: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 367: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 368: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	190, // 369: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	224, // 370: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	22,  // 371: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	14,  // 372: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	41,  // 373: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	147, // 374: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	63,  // 375: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	62,  // 376: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	150, // 377: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	155, // 378: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	157, // 379: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	50,  // 380: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	240, // 381: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	321, // [321:382] is the sub-list for method output_type
+	260, // [260:321] is the sub-list for method input_type
+	260, // [260:260] is the sub-list for extension type_name
+	260, // [260:260] is the sub-list for extension extendee
+	0,   // [0:260] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }

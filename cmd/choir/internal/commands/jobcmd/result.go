@@ -45,7 +45,7 @@ func (v *jobView) qualityText() (lines []string) {
 		return nil
 	}
 	first := v.Variants[0].Metrics.First()
-	if first == nil {
+	if first == nil || v.Standing.Baskets != nil {
 		return nil
 	}
 	round, best := v.bestRound()

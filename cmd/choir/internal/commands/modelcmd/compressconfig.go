@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/predict/matrixfile"
+	"choir.example/internal/predict/predictor"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/modelcompress"
@@ -45,6 +46,10 @@ func (f *StudentFlags) readModelTeacher(
 ) (cfg modelcompress.Config, err error) {
 	cfg.Name = path
 	cfg.Model, cfg.Validation, err = source.Load(ctx, t, path)
+	if err == nil && predictor.IsBaskets(cfg.Model) {
+		err = usererr.WithHint(fmt.Errorf("%s is a basket recommender, which cannot be compressed", path),
+			"use the float32 model; a schema with fewer items gives a smaller one")
+	}
 	if err != nil || f.Public == "" {
 		return cfg, err
 	}

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/predict/predictor"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -110,6 +111,10 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		for _, line := range onnxInputWarnings(m, c.MissingBooleans) {
 			fmt.Fprintln(t.Err, line)
 		}
+	}
+	if predictor.IsBaskets(m) {
+		fmt.Fprintln(t.Err, "note: this file only scores the items that go with given items; the "+
+			"release's metrics are for next baskets, which need a node's purchases")
 	}
 	done := exportResult{c.To, c.Name, version, m.Variant, len(out), c.Format}
 	if c.JSON() {

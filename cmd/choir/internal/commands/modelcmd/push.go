@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/predict/predictor"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model"
@@ -135,8 +136,11 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if c.Validation == "" {
 		fmt.Fprintf(t.Err, "note: the model is evaluated on nodes, so the push waits until %d nodes "+
-			"have rows with schema %s\nhint: if the nodes have no such rows, run choir job stop %s, and "+
-			"push again with --validation FILE\n", req.Spec.MinimumCohort, p.Model.Schema.Name, reply.Name)
+			"have rows with schema %s\n", req.Spec.MinimumCohort, p.Model.Schema.Name)
+		if !predictor.IsBaskets(p.Model) {
+			fmt.Fprintf(t.Err, "hint: if the nodes have no such rows, run choir job stop %s, and push "+
+				"again with --validation FILE\n", reply.Name)
+		}
 	}
 	watch := jobcmd.WatchCommand{ContextFlag: c.ContextFlag, OutputFlag: c.OutputFlag,
 		Name: reply.Name}

@@ -82,9 +82,9 @@ func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 				old.Name, served.Version)
 		}
 	}
-	now := metricfmt.Of(r.Variants[0].Evaluation).First()
-	before := metricfmt.Of(served.Variants[0].Evaluation).First()
-	if now == nil || !metricfmt.Better(before, now) ||
+	pushed, old := metricfmt.Of(r.Variants[0].Evaluation), metricfmt.Of(served.Variants[0].Evaluation)
+	now, before := pushed.First(), old.First()
+	if now == nil || pushed.IsBaskets() != old.IsBaskets() || !metricfmt.Better(before, now) ||
 		math.Abs(float64(before.Millionths-now.Millionths)) <=
 			minDegradation*math.Abs(float64(before.Millionths)) {
 		return

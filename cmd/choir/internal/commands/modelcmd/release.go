@@ -51,6 +51,9 @@ func newReleaseView(r *choirv1.Release) releaseView {
 	if len(v.Variants) > 0 && !v.Variants[0].Synthetic {
 		m := v.Variants[0].Metrics
 		v.Basis = rollout.DescribeEvaluationData(int64(m.Nodes), int64(m.Examples), v.NewestRows)
+		if m.IsBaskets() {
+			v.Basis, v.NewestRows = rollout.NewestBaskets, true
+		}
 	}
 	if r.Canary != nil {
 		v.Canary = newCanaryView(r.Canary)

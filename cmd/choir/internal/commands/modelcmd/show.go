@@ -68,7 +68,11 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 	if len(r.Variants) > 0 && r.Variants[0].Metrics.First() != nil {
 		title = strings.ToUpper(r.Variants[0].Metrics.First().Title)
 	}
-	tab := cli.NewTable("VARIANT", "BYTES", title, "PUBLISHED", "DIGEST", "NODES", "ROWS")
+	unit := "ROWS"
+	if r.Baskets != nil {
+		unit = "BASKETS"
+	}
+	tab := cli.NewTable("VARIANT", "BYTES", title, "PUBLISHED", "DIGEST", "NODES", unit)
 	var agreements []string
 	for _, x := range r.Variants {
 		published := "yes"
@@ -88,7 +92,7 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 		tab.Add(x.Name, x.Bytes, metricfmt.Text(x.Metrics.First()), published, x.Digest, nodes,
 			int64(x.Metrics.Examples))
 	}
-	if err := tab.Print(t.Out, "no variants"); err != nil || len(r.Variants) == 0 {
+	if err := tab.Print(t.Out, "no variants"); err != nil || len(r.Variants) == 0 || r.Baskets != nil {
 		return err
 	}
 	if agreements != nil {

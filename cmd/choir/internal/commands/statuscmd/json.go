@@ -44,6 +44,8 @@ type modelView struct {
 	Due         uint32        `json:"due"`
 	Curve       []pointView   `json:"curve"`
 	Releases    []releaseView `json:"releases"`
+	// LiveBaselines holds a basket recommender's baselines on the baskets of the live metric.
+	LiveBaselines metricfmt.Quality `json:"live_baselines,omitzero"`
 	metricfmt.Standing
 }
 
@@ -93,7 +95,7 @@ func newModelView(m *choirv1.ModelOverview) modelView {
 		LiveRelease: m.LiveRelease,
 		Serving:     m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}
 	if m.Live != nil {
-		v.Metric = m.Live.Key
+		v.Metric, v.LiveBaselines.Figures = m.Live.Key, m.LiveBaselines
 	}
 	if m.Release > 0 {
 		v.Standing = metricfmt.StandingOf(m.Standing)

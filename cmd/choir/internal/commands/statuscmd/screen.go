@@ -74,6 +74,10 @@ func printBaselines(w io.Writer, models []*choirv1.ModelOverview) {
 			fmt.Fprintf(w, "%s%s: %s\n", gap, m.Model, line)
 			gap = ""
 		}
+		if len(m.LiveBaselines) > 0 {
+			fmt.Fprintf(w, "%s: live %s, %s (%s)\n", m.Model, formatMetric(m.Live),
+				metricfmt.List(m.LiveBaselines), format.Count(m.LiveRows, "basket"))
+		}
 	}
 }
 

@@ -1,0 +1,37 @@
+package livequality
+
+import (
+	"math"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// WithBaselines returns the score with the given means for a basket recommender's baselines.
+func (s Score) WithBaselines(popularity, buyAgain float64) Score {
+	s.Popularity, s.BuyAgain = s.Weight*popularity, s.Weight*buyAgain
+	return s
+}
+
+// AddBaselines completes the point that AddPoint has added for a basket recommender.
+func AddBaselines(m *choirv1.ModelCondition, s Score) {
+	rounded := func(sum float64) float32 { return float32(math.Round(100*sum/s.Weight) / 100) }
+	m.Popularity = append(m.Popularity, rounded(s.Popularity))
+	m.BuyAgain = append(m.BuyAgain, rounded(s.BuyAgain))
+}
+
+// HasBaselines reports whether a report has valid baselines for all its points, and so is about a
+// basket recommender.
+func HasBaselines(m *choirv1.ModelCondition) bool {
+	n := len(m.GetDays())
+	ok := n > 0 && len(m.Popularity) == n && len(m.BuyAgain) == n
+	for i := 0; ok && i < n; i++ {
+		ok = min(m.Popularity[i], m.BuyAgain[i]) >= 0 && max(m.Popularity[i], m.BuyAgain[i]) <= 1
+	}
+	return ok
+}
+
+func (s Score) baselines() []*choirv1.Figure {
+	mean := func(sum float64) int64 { return int64(math.Round(1e6 * sum / s.Weight)) }
+	return []*choirv1.Figure{{Key: "popularity", Title: "popularity", Millionths: mean(s.Popularity)},
+		{Key: "buy_again", Title: "buy-again", Millionths: mean(s.BuyAgain)}}
+}
