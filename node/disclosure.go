@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
@@ -101,6 +102,7 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 		return time.Unix(int64(day)*24*60*60, 0).UTC().Format(time.DateOnly)
 	}
 	var metricTexts []string
+	of := "the federated model"
 	for i := len(m.Days) - 1; i >= 0; i-- {
 		rows := format.Count(m.Rows[i], "row")
 		if m.Metric == "auc" {
@@ -108,12 +110,16 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 		} else if m.Weights[i] < m.Rows[i] {
 			rows += " in " + format.Count(m.Weights[i], "group")
 		}
+		if livequality.HasBaselines(m) {
+			of = "the served recommendations"
+			rows = fmt.Sprintf("%s (popularity %s, buy-again %s)", format.Count(m.Rows[i], "basket"),
+				format.Metric(float64(m.Popularity[i])), format.Metric(float64(m.BuyAgain[i])))
+		}
 		metricTexts = append(metricTexts, fmt.Sprintf("%s on %s up to %s",
 			format.Metric(float64(m.Values[i])), rows, date(m.Days[i])))
 	}
 	if len(metricTexts) > 0 {
-		lines = append(lines, fmt.Sprintf("model %s, live %s of the federated model: %s",
-			m.Model, m.Metric,
+		lines = append(lines, fmt.Sprintf("model %s, live %s of %s: %s", m.Model, m.Metric, of,
 			strings.Join(metricTexts, "; ")))
 	}
 	for _, d := range m.Drifted {

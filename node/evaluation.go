@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 
+	"choir.example/internal/present/metricfmt"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/livemetrics"
 )
@@ -19,6 +20,8 @@ type LocalEvaluation struct {
 	Alone *float64 `json:"alone,omitempty"`
 	// Personal is the metric of the personal model, if the node serves one.
 	Personal *float64 `json:"personal,omitempty"`
+	// Baskets holds all metrics of a basket recommender, on the node's newest baskets.
+	Baskets *metricfmt.Baskets `json:"baskets,omitempty"`
 	// Later holds a comparison of the federated, local and personal models on rows that arrived
 	// after training. The field is nil until there are enough such rows.
 	Later *LaterEvaluation `json:"later,omitempty"`
@@ -29,11 +32,11 @@ type LocalEvaluation struct {
 	Unjudged string `json:"unjudged,omitempty"`
 }
 
-// String returns a one-line summary with the name of the model, the metric of each compared model
+// String returns a summary with the name of the model, the metric of each compared model
 // and the release version.
 func (e LocalEvaluation) String() string {
 	return acceptance.Result{Model: e.Model, Metric: e.Figure, Release: e.Release, Federated: e.Others,
-		Local: e.Alone, Personal: e.Personal}.String()
+		Local: e.Alone, Personal: e.Personal, Baskets: e.Baskets}.String()
 }
 
 // Worth is the former name of LocalEvaluation.
@@ -51,7 +54,7 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	for _, r := range n.evaluator.Results() {
 		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
 			Others: r.Federated, Alone: r.Local, Personal: r.Personal, Refused: r.Refused,
-			Unjudged: r.NotEvaluated, Later: n.live.Later(r.Model)})
+			Unjudged: r.NotEvaluated, Later: n.live.Later(r.Model), Baskets: r.Baskets})
 	}
 	if n.server == nil {
 		return all

@@ -204,6 +204,7 @@ func (n *Node) openReleases() {
 			Cache: n.cache, Trainer: n.trainer, Evaluator: n.evaluator,
 			Paused: func() bool { return n.schedule.PauseReason() != "" }, MayReport: n.mayReportRelease,
 			Log: n.deps.Log, Refusals: n.metrics.refusedReleases, Released: n.deps.Observe.Released,
+			SetOutcomes: n.live.SetCanaryOutcomes,
 		})
 	n.orders.Handlers[audit.OrderRecall] = n.releases.HandleRecall
 }
@@ -241,6 +242,7 @@ func (n *Node) connectAdapter() {
 		personalize.Deps{Server: n.server, Evaluator: n.evaluator, Schedule: n.schedule,
 			Now: n.deps.Now, Log: n.deps.Log})
 	n.evaluator.Personal, n.releases.Changed = n.adapter.Of, n.adapter.Prune
+	n.evaluator.Personalises = n.adapter.AllowsBasis
 }
 
 // openErasure sets up the erasure and expiry of rows. It connects the eraser to every component

@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/personal"
+	"choir.example/internal/predict/predictor"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -55,6 +56,8 @@ type Evaluator struct {
 	// Personal is an optional callback. It returns the personal model of a served release, or nil
 	// if there is none.
 	Personal func(release *model.Model) *personal.Model
+	// Personalises reports whether a basket recommender may use the node's own sales.
+	Personalises func(Basis) bool
 	// BeforeChange is called before a release is served, and before the release's local or personal
 	// model is replaced. The field is optional.
 	BeforeChange func(release *model.Model)
@@ -62,11 +65,13 @@ type Evaluator struct {
 	results        *results
 	local          *localModels
 	backgroundSlot chan struct{} // semaphore that allows one background task at a time
+	logSlot        chan struct{} // see ClaimLog
 }
 
 // Open loads the saved results from dir.
 func (e *Evaluator) Open(dir string, box *seal.Box) {
 	e.results, e.backgroundSlot = openResults(dir, box, e.Log), make(chan struct{}, 1)
+	e.logSlot = make(chan struct{}, 1)
 	e.local = &localModels{dir: dir, byName: map[string]localModel{}}
 }
 
@@ -95,7 +100,7 @@ func (e *Evaluator) Results() []Result {
 		if m != nil && e.TableOf(m) == nil {
 			// The model's table has been dropped, so omit the metrics that were computed on its
 			// rows.
-			all[i].Federated, all[i].Local = nil, nil
+			all[i].Federated, all[i].Local, all[i].Baskets = nil, nil, nil
 		}
 	}
 	return slices.DeleteFunc(all, Result.isEmpty)
@@ -204,13 +209,13 @@ func (e *Evaluator) whyWorse(
 ) (why string, conclusive bool) {
 	old, version := e.Server.Model(m.Name)
 	inUse := e.results.get(m.Name).Basis
-	if old == nil || b.ReplacesPlain && !inUse.ReplacesPlain {
+	if old == nil || b.ReplacesPlain && !inUse.ReplacesPlain || !sameTargets(old, m) {
 		return "", true
 	}
 	b.Private = b.Private || inUse.Private
-	which := "validation"
-	if !b.Validation.All() {
-		which = "newest validation"
+	compare := e.compareOnRows
+	if predictor.IsBaskets(m) {
+		compare = e.compareOnBaskets
 	}
 	for range examples.MaxErasureRetries {
 		rows, err := e.RowsFor(m.Schema, b)
@@ -218,16 +223,10 @@ func (e *Evaluator) whyWorse(
 			// The models cannot be compared, usually because the node has no table for this model.
 			return "", false
 		}
-		before, now, err := measureBoth(old, e.Server.Predictor(old), m, rows)
-		if title, was, is, worse := now.clearlyWorse(before, margin); worse && err == nil {
-			isText, wasText := format.MetricPair(is, was)
-			why = fmt.Sprintf("its %s on this node's %s rows is %s, whereas the release in use (%d) "+
-				"has %s%s",
-				title, which, isText, version, wasText, b.ageNote(rows))
-		}
+		found, evaluated, err := compare(old, m, rows, b, margin)
 		rows.Close()
 		if err == nil {
-			return why, len(now.losses) >= minRows || b.FollowsDrift()
+			return found.describe(version), evaluated >= minRows || b.FollowsDrift()
 		}
 		if !errors.Is(err, store.ErrErased) {
 			e.Log.Warn("cannot compare the new release with the one in use", "model", m.Name, "error", err)
@@ -235,6 +234,36 @@ func (e *Evaluator) whyWorse(
 		}
 	}
 	return "", false
+}
+
+// regression is a metric on which a new release is clearly worse than the one in use.
+type regression struct {
+	title, data string
+	was, is     float64
+	note        string
+}
+
+// describe returns "" if r is nil.
+func (r *regression) describe(inUse uint64) string {
+	if r == nil {
+		return ""
+	}
+	is, was := format.MetricPair(r.is, r.was)
+	return fmt.Sprintf("its %s on this node's %s is %s, whereas the release in use (%d) has %s%s",
+		r.title, r.data, is, inUse, was, r.note)
+}
+
+func (e *Evaluator) compareOnRows(
+	old, m *model.Model, rows *examples.Reader, b Basis, margin float64,
+) (found *regression, evaluated int, _ error) {
+	before, now, err := measureBoth(old, e.Server.Predictor(old), m, rows)
+	if title, was, is, worse := now.clearlyWorse(before, margin); worse && err == nil {
+		found = &regression{title, "validation rows", was, is, b.ageNote(rows)}
+		if !b.Validation.All() {
+			found.data = "newest validation rows"
+		}
+	}
+	return found, len(now.losses), err
 }
 
 // RowsFor returns a reader for the table with the given schema, restricted to the rows that b
@@ -262,10 +291,9 @@ func (e *Evaluator) updateResult(model string, how func(*savedResult)) {
 // RememberJob stores the spec of the job that trains a model, so that Run can train a local model
 // with the same settings.
 func (e *Evaluator) RememberJob(spec *choirv1.JobSpec, declared jobspec.Declared) {
-	if !e.TrainLocal || len(spec.Schema) == 0 || !jobspec.Publishes(spec) ||
+	if !e.TrainLocal || len(spec.Schema) == 0 || !jobspec.Publishes(spec) || declared.Family.Baskets ||
 		spec.Rounds == 0 || declared.Check(capability.Part{Needs: capability.Native}) != nil {
-		// Local models are disabled, or the node cannot train one for this kind of job, so the spec
-		// is not needed.
+		// Local models are disabled, or this kind of job has none that is trained from its spec.
 		return
 	}
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(spec)

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/personal"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node/internal/embedding"
@@ -137,6 +138,9 @@ func (e *Evaluator) isDue(name string, last, now checkpoint) bool {
 // number of validation rows changes by more than a quarter.
 func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, err error) {
 	start := time.Now()
+	if m, version := e.Server.Model(name); m != nil && predictor.IsBaskets(m) {
+		return start, e.refreshBaskets(ctx, m, version)
+	}
 	version, evaluatedRows, err := e.measureServed(name)
 	rest = time.Now().Add(RestFactor * time.Since(start))
 	known := e.results.get(name)
@@ -185,6 +189,9 @@ func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows in
 	}
 	why := known.Basis.whyNotEvaluated(rows)
 	note := func(w *savedResult) {
+		if w.Baskets != nil {
+			w.Baskets, w.Local = nil, nil
+		}
 		w.Metric, w.Release = served.metric.Title, version
 		w.Federated, w.Personal = served.value, own
 		w.setNotEvaluated(why)

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
@@ -25,6 +26,8 @@ type Result struct {
 	Federated *float64 `json:"others,omitempty"`   // metric of the release
 	Local     *float64 `json:"alone,omitempty"`    // metric of the local model
 	Personal  *float64 `json:"personal,omitempty"` // metric of the personal model
+	// Baskets holds all metrics of a basket recommender, on the node's newest baskets.
+	Baskets *metricfmt.Baskets `json:"baskets,omitempty"`
 	// Refused is the latest release that the node rejected for performing worse on the node's rows.
 	Refused *RefusedRelease `json:"refused,omitempty"`
 	// NotEvaluated explains why the node's validation rows cannot be used to evaluate releases, and
@@ -57,6 +60,10 @@ type savedResult struct {
 	// ValidationRows is the number of validation rows that the node had when it last compared a
 	// release with the local model.
 	ValidationRows int `json:"judged,omitempty"`
+	// BasketRows is the table's size when Baskets was measured, and Personalised is whether the
+	// node's own sales were allowed.
+	BasketRows   int  `json:"basket_rows,omitempty"`
+	Personalised bool `json:"personalised,omitempty"`
 	// Largest is the memory size of the largest release that the node evaluated. It is set only if
 	// the node must keep secret which release it chose to serve. It is then used instead of the
 	// served release's real size, which could reveal the choice.
@@ -148,8 +155,12 @@ func (w *results) largest() map[string]Size {
 }
 
 // String formats the result as one line, such as "questions: accuracy local 0.871, federated 0.904
-// (release 2)".
+// (release 2)". A basket recommender takes several lines.
 func (w Result) String() string {
+	if w.Baskets != nil {
+		return strings.Join(w.Baskets.Lines(fmt.Sprintf(
+			"%s: %s of release %d on this node's newest baskets", w.Model, w.Metric, w.Release)), "\n")
+	}
 	var parts []string
 	if w.Local != nil {
 		parts = append(parts, "local "+format.Metric(*w.Local))

@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"errors"
 	"math"
 
 	"choir.example/internal/basket"
@@ -19,6 +20,9 @@ func (r *Reader) Purchases(model *schemas.Schema) (*basket.Log, error) {
 // PurchasesSince is like Purchases, but marks the rows that arrived after the given position as
 // basket.Test. It omits the rows that arrived after the Unix time `until`.
 func (r *Reader) PurchasesSince(model *schemas.Schema, after Mark, until int64) (*basket.Log, error) {
+	if schemas.PurchaseHistory(r.snapshot.Schema()) == nil {
+		return nil, &ReadError{errors.New("the table's schema has no history of purchases")}
+	}
 	limit := r.rowLimit(store.Train)
 	if rows := r.pool.budget.HistoryRows(); rows > 0 {
 		limit = min(limit, rows)
@@ -45,3 +49,10 @@ func (r *Reader) PurchasesSince(model *schemas.Schema, after Mark, until int64) 
 
 // MaxEvaluated returns the maximum number of examples that an evaluation may report.
 func (r *Reader) MaxEvaluated() int { return r.rowLimit(store.Validation) }
+
+// HasArrivals reports whether PurchasesSince would mark any row as basket.Test.
+func (r *Reader) HasArrivals(after Mark, until int64) (bool, error) {
+	s, err := r.count(filter{part: trainAndValidation, from: earliest, first: after.Arrived,
+		firstPosition: after.Place + 1, until: until, raw: true})
+	return err == nil && s.n > 0, err
+}

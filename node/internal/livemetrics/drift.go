@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/drift"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
@@ -217,7 +218,11 @@ func (w *Monitor) compareRows(
 		s.Invalid[k] /= float64(n)
 	}
 	s.Enough = n >= livequality.MinRows
-	h.setColumns(Columns{d, false, stored.Len(), s.Enough, ref.Compare(&s, false)})
+	columns := ref.Compare(&s, false)
+	if h.Baskets {
+		columns = basketDrift(m, columns)
+	}
+	h.setColumns(Columns{d, false, stored.Len(), s.Enough, columns})
 	return nil
 }
 
@@ -225,7 +230,7 @@ func (w *Monitor) compareRows(
 // retained.
 func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 	m, _ := w.Server.Model(name)
-	if m == nil {
+	if m == nil || predictor.IsBaskets(m) { // its requests have no input that can drift
 		return nil
 	}
 	requested := w.Server.Asked(m, watchedOffsets(m.Schema), livequality.MinRows, maxSampleRows)

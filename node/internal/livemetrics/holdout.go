@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/model"
 )
 
@@ -24,6 +25,8 @@ type Later struct {
 	// LeftOut is the number of rows that were skipped because one of the compared models did not
 	// exist when they arrived.
 	LeftOut int64 `json:"left_out,omitempty"`
+	// Baskets holds all metrics of a basket recommender. Rows then counts baskets.
+	Baskets *metricfmt.Baskets `json:"baskets,omitempty"`
 }
 
 // Later compares the node's federated, local and personal versions of the named model on recently
@@ -39,7 +42,7 @@ func (w *Monitor) Later(name string) *Later {
 	// Include the local and personal models only if the node has loaded them. A stopped node has no
 	// models loaded, so in that case include the models that were evaluated most recently.
 	wanted := periods[len(periods)-1].models()
-	if m := w.served(name); m != nil {
+	if m := w.served(name); m != nil && !h.Baskets {
 		wanted = models{w.Evaluator.PersonalModel(m) != nil, w.Evaluator.LocalModel(m) != nil}
 	}
 	var sum Period
@@ -55,7 +58,8 @@ func (w *Monitor) Later(name string) *Later {
 	if !sum.Shared.Sufficient() {
 		return nil
 	}
-	l := &Later{Figure: h.Title, Rows: sum.Shared.Rows, Shared: *shared, LeftOut: others}
+	l := &Later{Figure: h.Title, Rows: sum.Shared.Rows, Shared: *shared, LeftOut: others,
+		Baskets: sum.Baskets.metrics()}
 	if wanted.local {
 		l.Alone = sum.Local.Value(h.Metric)
 	}
@@ -76,6 +80,10 @@ func (w *Monitor) served(name string) (m *model.Model) {
 // String formats the comparison, such as "AUC local 0.811, federated 0.692, personal 0.824 on 4,310
 // new rows that arrived in the last 30 days".
 func (l Later) String() string {
+	if l.Baskets != nil {
+		return strings.Join(l.Baskets.Lines(
+			fmt.Sprintf("%s on the baskets that arrived in the last %d days", l.Figure, laterDays)), "\n")
+	}
 	var parts []string
 	names := []string{"local ", "federated ", "personal "}
 	for i, value := range []*float64{l.Alone, &l.Shared, l.Personal} {

@@ -23,6 +23,7 @@ import (
 
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/predict/predictor"
 	"choir.example/internal/sealedfile"
 	"choir.example/model"
 	"choir.example/node/inference"
@@ -64,9 +65,10 @@ type Monitor struct {
 	measuring sync.Mutex
 	states    map[string]*modelState
 
-	mu      sync.Mutex // guards the fields below
-	byModel map[string]history
-	unsaved bool
+	mu       sync.Mutex // guards the fields below
+	byModel  map[string]history
+	canaries map[string]canaryBaskets
+	unsaved  bool
 }
 
 // modelState holds the monitor's state for one model: the version of the table on which the model
@@ -84,7 +86,7 @@ type modelState struct {
 // Open returns a Monitor and loads the saved results from dir.
 func Open(dir string, box *seal.Box, deps Deps) *Monitor {
 	w := &Monitor{Deps: deps, file: sealedfile.In(dir, file, box), states: map[string]*modelState{},
-		byModel: map[string]history{}}
+		byModel: map[string]history{}, canaries: map[string]canaryBaskets{}}
 	if err := w.file.ReadJSON(&w.byModel); err != nil {
 		w.Log.Warn("cannot read the saved live metrics; earlier days are lost",
 			"file", w.file.Path, "error", err)
@@ -289,7 +291,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		h.Release, h.ReleaseMark = version, h.Mark
 		h.dropOtherColumns(m.Schema)
 	}
-	h.setMetric(g.labelTask.Figures()[0])
+	h.setMetric(g.labelTask.Figures()[0], predictor.IsBaskets(m))
 	h.syncImports(imports)
 	// An erasure has destroyed the personal or local model since today's rows were scored. Today's
 	// scores can no longer be recomputed, so finalise them.

@@ -8,11 +8,14 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/predict/personal"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/examples"
 )
 
@@ -29,6 +32,8 @@ type Period struct {
 	// Shared. Each is empty if the node had no such model.
 	Personal livequality.Score `json:"personal,omitzero"`
 	Local    livequality.Score `json:"alone,omitzero"`
+	// Baskets is set for a basket recommender. Shared then scores its served recommendations.
+	Baskets basketTotals `json:"baskets,omitzero"`
 }
 
 // models is a pair of flags that say whether a personal model and a local model are evaluated in
@@ -43,7 +48,7 @@ func (p Period) mergesWith(o Period) bool {
 
 func (p Period) plus(o Period) Period {
 	p.Shared, p.Personal = p.Shared.Plus(o.Shared), p.Personal.Plus(o.Personal)
-	p.Local = p.Local.Plus(o.Local)
+	p.Local, p.Baskets = p.Local.Plus(o.Local), p.Baskets.plus(o.Baskets)
 	return p
 }
 
@@ -56,9 +61,14 @@ type scorer struct {
 	personal  *personal.Model // nil if the node has no personal model
 	local     *model.Model    // nil if the node has no local model
 	pause     func()
+	evaluator *acceptance.Evaluator
 }
 
 func (w *Monitor) newScorer(m *model.Model, version uint64) (g scorer, err error) {
+	if predictor.IsBaskets(m) {
+		return scorer{release: m, version: version, labelTask: task.ByKind(basket.Kind),
+			evaluator: w.Evaluator}, nil
+	}
 	g = scorer{release: m, version: version, pause: w.Server.Pauser(),
 		predictor: &checkedPredictor{Predictor: w.Server.Predictor(m)},
 		personal:  w.Evaluator.PersonalModel(m), local: w.Evaluator.LocalModel(m)}
@@ -89,6 +99,9 @@ func (c *checkedPredictor) Predict(x, outputs []float32) {
 func (g *scorer) measure(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (p Period, err error) {
+	if predictor.IsBaskets(g.release) {
+		return g.measureBaskets(ctx, from, after, d)
+	}
 	var shared, adapted, local model.Evaluation
 	localTask, localPredictor := g.labelTask, task.Predictor(nil)
 	if g.local != nil {

@@ -70,6 +70,9 @@ func (w *Monitor) Condition(name string) *choirv1.ModelCondition {
 	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric}
 	for _, f := range h.Points {
 		livequality.AddPoint(m, livequality.DayOf(f.Day), f.Score)
+		if h.Baskets {
+			livequality.AddBaselines(m, f.Score)
+		}
 		m.Release = f.Release
 	}
 	// Skewed inputs come first, so that drift in unimportant columns cannot displace them.

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/skew"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 )
 
 // Quality is the report on a model's live metrics and drift for the node owner.
@@ -35,6 +36,8 @@ type Day struct {
 	// Personal is the metric of the node's personal model. It covers only the rows that arrived
 	// while a personal model existed.
 	Personal *float64 `json:"personal,omitempty"`
+	// Baskets holds all metrics of a basket recommender. Rows then counts baskets.
+	Baskets *metricfmt.Baskets `json:"baskets,omitempty"`
 }
 
 // Reports returns a report for each model that has results, sorted by name. If the node is running,
@@ -61,7 +64,7 @@ func (h history) days() (all []Day) {
 		sum = sum.plus(p)
 		if i+1 == len(periods) || !periods[i+1].Day.Equal(p.Day) {
 			all = append(all, Day{p.Day, p.Release, sum.Shared.Rows, sum.Shared.Value(h.Metric),
-				sum.Personal.Value(h.Metric)})
+				sum.Personal.Value(h.Metric), sum.Baskets.metrics()})
 			sum = Period{}
 		}
 	}
@@ -90,6 +93,9 @@ func (q Quality) Lines(all bool) (lines []string) {
 }
 
 func (d Day) String() string {
+	if d.Baskets != nil {
+		return fmt.Sprintf("%s, release %d: %s", d.Day.Format(time.DateOnly), d.Release, d.Baskets.All)
+	}
 	metrics := "too few rows to evaluate"
 	if d.Shared != nil {
 		metrics = "federated " + format.Metric(*d.Shared)

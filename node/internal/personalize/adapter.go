@@ -114,10 +114,14 @@ func (a *Adapter) wants(release *model.Model, version uint64) bool {
 // Allows reports whether a release may be adapted to the node's rows. If these are
 // privacy-protected, only the node owner can allow it; the job's setting is ignored.
 func (a *Adapter) Allows(release *model.Model) bool {
+	return a.AllowsBasis(a.Evaluator.Basis(release.Name))
+}
+
+// AllowsBasis is like Allows, but also works for a release that is not served yet.
+func (a *Adapter) AllowsBasis(b acceptance.Basis) bool {
 	if a.Personalise != nil {
 		return *a.Personalise
 	}
-	b := a.Evaluator.Basis(release.Name)
 	return b.Personalise && !b.Private && !a.Protects
 }
 

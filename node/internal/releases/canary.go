@@ -44,6 +44,9 @@ func (f *Follower) CanarySums() (out []*choirv1.Serving) {
 func (f *Follower) Servings() []inference.Serving {
 	all := f.Server.Servings()
 	for i, s := range all {
+		if f.SetOutcomes != nil {
+			f.SetOutcomes(&all[i])
+		}
 		silent := !f.MayReport(s.Model, s.Version)
 		if r := f.Evaluator.Refused(s.Model); r != nil && r.Release > s.Version {
 			silent, s.Version = true, r.Release

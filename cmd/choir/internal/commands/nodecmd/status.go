@@ -273,7 +273,7 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 		}
 		if w.Later != nil {
 			fmt.Fprintf(t.Out, "%s: %s\n", w.Model, w.Later)
-		} else if w.Others != nil {
+		} else if w.Others != nil && w.Baskets == nil {
 			fmt.Fprintf(t.Out, "%s: this result is provisional, because the validation rows may have been "+
 				"used to select these models; rows that arrive later will provide an independent test\n",
 				w.Model)

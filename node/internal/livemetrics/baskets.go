@@ -1,0 +1,109 @@
+package livemetrics
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"choir.example/internal/basket"
+	"choir.example/internal/eval/drift"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/predict/predictor"
+	"choir.example/internal/present/metricfmt"
+	"choir.example/model"
+	"choir.example/node/inference"
+	"choir.example/node/internal/examples"
+)
+
+// maxBaskets is the maximum number of a day's baskets in one evaluation.
+const maxBaskets = 2000
+
+// basketTotals holds the totals of basket.Sum.
+type basketTotals struct {
+	Count int64                 `json:"count"`
+	Hits  int64                 `json:"hits"` // baskets with a recommended item
+	Sums  [basket.SumsLen]int64 `json:"sums"`
+}
+
+func (t basketTotals) plus(o basketTotals) basketTotals {
+	t.Count, t.Hits = t.Count+o.Count, t.Hits+o.Hits
+	for i, sum := range o.Sums {
+		t.Sums[i] += sum
+	}
+	return t
+}
+
+func (t basketTotals) metrics() *metricfmt.Baskets { return metricfmt.BasketsOf(t.Count, t.Sums[:]) }
+
+// measureBaskets is scorer.measure for a basket recommender. Each basket is one outcome. A basket
+// that began before the position `after` is skipped, so none is counted twice.
+func (g *scorer) measureBaskets(
+	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
+) (Period, error) {
+	p, until := Period{Day: d, Release: g.version}, d.Add(day).Unix()-1
+	if found, err := from.HasArrivals(after, until); !found {
+		return p, err
+	}
+	done, err := g.evaluator.ClaimLog(ctx)
+	if err != nil {
+		return p, err
+	}
+	defer done()
+	log, err := from.PurchasesSince(g.release.Schema, after, until)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return p, err
+	}
+	served := g.evaluator.Recommender(g.release, log, g.evaluator.Basis(g.release.Name))
+	served.Tune()
+	sum := basket.Sum(served.Test(maxBaskets))
+	p.Baskets = basketTotals{Count: sum.Examples, Hits: sum.Correct}
+	copy(p.Baskets.Sums[:], sum.Sums)
+	if m := p.Baskets.metrics(); m != nil {
+		p.Shared = livequality.ScoreOf(g.labelTask, &sum).WithBaselines(m.All.Popularity, *m.All.BuyAgain)
+	}
+	return p, from.Err()
+}
+
+// basketDrift keeps the only drift that harms a basket recommender: most new rows have items that
+// it lacks, as after renumbering. It follows changes in popularity, and has no other inputs.
+func basketDrift(m *model.Model, all []drift.Column) []drift.Column {
+	all = slices.DeleteFunc(all, func(c drift.Column) bool { return c.Name != m.Schema.Label })
+	if len(all) > 0 && all[0].Unknown < .5 {
+		all[0].How = ""
+	}
+	return all
+}
+
+// canaryBaskets holds a release's totals when a canary began, and when they were last reported.
+type canaryBaskets struct {
+	canary, version uint64
+	start, reported basketTotals
+}
+
+// SetCanaryOutcomes replaces a basket recommender's outcomes with the baskets that have arrived
+// during the canary. They advance in steps of at least livequality.MinRows.
+func (w *Monitor) SetCanaryOutcomes(s *inference.Serving) {
+	if m := w.served(s.Model); m == nil || !predictor.IsBaskets(m) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var now basketTotals
+	for _, p := range w.byModel[s.Model].all() {
+		if p.Release == s.Version {
+			now = now.plus(p.Baskets)
+		}
+	}
+	c := w.canaries[s.Model]
+	if c.canary != s.Canary || c.version != s.Version {
+		c = canaryBaskets{s.Canary, s.Version, now, now}
+	}
+	// Deleted or expired days can make the differences inconsistent.
+	count, hits := now.Count-c.reported.Count, now.Hits-c.reported.Hits
+	if count >= livequality.MinRows && hits >= 0 && hits <= count {
+		c.reported = now
+	}
+	w.canaries[s.Model] = c
+	s.Examples, s.Correct, s.Loss = c.reported.Count-c.start.Count, c.reported.Hits-c.start.Hits, 0
+}
