@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"choir.example/model/kernel"
 )
 
 const (
@@ -111,12 +113,8 @@ func (m Model) Related(scores []float32, items []int32) {
 
 // clampAndSum sets negative scores to 0, and returns the sum of the rest.
 func clampAndSum(scores []float32) float64 {
-	var sum float32
-	for i, s := range scores {
-		s = (s + abs(s)) / 2 // the signs are too irregular for a branch
-		scores[i], sum = s, sum+s
-	}
-	return float64(sum)
+	kernel.Activate(scores, scores, kernel.ReLU)
+	return float64(kernel.Sum(scores))
 }
 
 func abs(x float32) float32 { return math.Float32frombits(math.Float32bits(x) &^ (1 << 31)) }

@@ -78,13 +78,8 @@ func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
 	if q.Candidates != nil {
 		s.keepOnly(q.Candidates)
 	}
-	total := 0.0
-	for _, score := range s.scores {
-		if score != excluded {
-			total += float64(score)
-		}
-	}
 	items = slices.Clone(s.top(q.K))
+	total := clampAndSum(s.scores)
 	shares = make([]float64, len(items))
 	for i, item := range items {
 		shares[i] = float64(s.scores[item]) * inverse(total)

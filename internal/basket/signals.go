@@ -3,6 +3,8 @@ package basket
 import (
 	"math"
 	"slices"
+
+	"choir.example/model/kernel"
 )
 
 // Weights are the weights of a mixture's signals. Each signal sums to 1 over all items, unless it
@@ -99,18 +101,14 @@ func (s *signals) forNextBasket(local bool) {
 		// The square root keeps a weekly staple from drowning out the rest of the history.
 		s.model.vote(s.related, item, float32(math.Sqrt(float64(s.bought[item]))))
 	}
-	total := 0.0
 	for item, score := range s.related {
 		if score > 0 {
 			// The model reflects the item's share over the whole training period.
 			usual := floor + float64(s.model.customers[item])*s.customerScale
-			score *= float32(math.Sqrt(demand(int32(item)) / usual))
-			s.related[item], total = score, total+float64(score)
-		} else {
-			s.related[item] = 0
+			s.related[item] *= float32(math.Sqrt(demand(int32(item)) / usual))
 		}
 	}
-	s.relatedScale = float32(inverse(total))
+	s.relatedScale = float32(inverse(clampAndSum(s.related[:s.items.released])))
 }
 
 // forItems sets the item-to-item signal to the items that go with the given ones.
@@ -166,8 +164,15 @@ func (s *signals) exclude(items []int32) {
 // method of s. Ties do not depend on the order in which rows were added.
 func (s *signals) top(k int) []int32 {
 	s.best.reset(k)
-	for item, score := range s.scores[:s.items.released] {
-		s.best.offer(int32(item), score)
+	const step = 128 // most such runs of items have no score that is high enough
+	for from := int32(0); from < s.items.released; from += step {
+		run := s.scores[from:min(from+step, s.items.released)]
+		if kernel.Max(run) <= s.best.floor {
+			continue
+		}
+		for i, score := range run {
+			s.best.offer(from+int32(i), score)
+		}
 	}
 	for _, item := range s.items.local {
 		s.best.offer(item, s.scores[item])

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/predictor"
 	"choir.example/internal/telemetry/latency"
 	"choir.example/model"
 )
@@ -123,7 +124,8 @@ func (v *servingStats) recordFailure(r *release) {
 func (v *servingStats) recordOutcomes(r *release, rows []schemas.Row) {
 	wanted := false
 	v.count(r, func(*servingCounter) { wanted = true })
-	if !wanted {
+	// A basket recommender's outcomes come from the node's live metrics instead.
+	if !wanted || predictor.IsBaskets(r.model) {
 		return
 	}
 	rows, _, err := r.encoded(rows)

@@ -31,6 +31,6 @@ func (w *Trainer) countColumns(s *ParsedJob, stats *schemas.Statistics) ([]int64
 func (w *Trainer) watchColumns(ctx context.Context, s *ParsedJob, stats *schemas.Statistics) {
 	if w.Columns != nil && s.Schema != nil {
 		w.Columns.Follow(ctx, columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,
-			Masked: s.Masks().On, Private: s.spec.IsPrivate()}, stats)
+			Masked: s.Masks().On, Private: s.spec.IsPrivate(), Baskets: s.Declared.Family.Baskets}, stats)
 	}
 }
