@@ -57,7 +57,7 @@ def baselines(bought: pd.DataFrame, users: np.ndarray) -> Iterator[tuple[str, np
         weights /= -weights.diagonal()
         np.fill_diagonal(weights, 0)
         scores = np.zeros_like(popular)
-        scores[:, head] = x[users][:, head] @ weights
+        scores[:, head] = decayed(90)[users][:, head] @ weights
         yield f"EASE, penalty {penalty}", scores
     for alpha, penalty in (1, 0.01), (5, 50):
         als = AlternatingLeastSquares(factors=64, alpha=alpha, regularization=penalty, random_state=1)
