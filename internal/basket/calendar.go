@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// firstDate is a Unix time in 1973. Smaller times are counters, such as day or order numbers.
-	firstDate = 1e8
+	// firstDate is a Unix time in 1990. Smaller times are counters, such as day or order numbers.
+	firstDate     = 6.4e8
+	secondsPerDay = 24 * 3600
 	// counterDays is the number of days that the whole range of a counter is assumed to span.
 	counterDays = 365
 	// maxGap limits, in days, how much a period without any sales ages earlier purchases. Otherwise
@@ -46,17 +47,17 @@ func newCalendar(customers map[float64][]line) calendar {
 func (c *calendar) day(time float64) int {
 	switch {
 	case time >= firstDate:
-		return int(time / (24 * 3600))
+		return int(time / secondsPerDay)
 	case c.high > c.low:
 		return int((time - c.low) / (c.high - c.low) * counterDays)
 	}
 	return 0
 }
 
-// covers reports whether a new purchase at the given time leaves all ages unchanged.
+// covers reports whether a new purchase at the given time falls on a known day.
 func (c *calendar) covers(time float64) bool {
 	_, known := c.ages[c.day(time)]
-	return known && (time >= firstDate || time >= c.low && time <= c.high)
+	return known && (time >= firstDate || time >= c.low && c.high > c.low)
 }
 
 // age returns the days between a basket of the log and the newest one.

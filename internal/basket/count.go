@@ -34,25 +34,25 @@ func triangle(n int) int { return n * (n + 1) / 2 }
 // Count returns the node's vector for a round. The previous round's model m says which items are
 // frequent, so the first round counts no pairs.
 func (l *Log) Count(m Model) []int32 {
-	vector, cutoff := make([]int32, CountsLen(m.ids())), l.cutoff()
+	vector, held := make([]int32, CountsLen(m.ids())), l.holdout()
 	customers, recent, frequent, rare := sections(vector, m.ids())
-	sets := l.itemSets(cutoff)
+	sets := l.itemSets(held)
 	for _, items := range sets {
 		for _, item := range items {
 			customers[item] = min(customers[item]+1, MaxCount)
 		}
 	}
-	l.countPopularity(recent, cutoff)
+	l.countPopularity(recent, held)
 	m.countPairs(frequent, rare, sets)
 	return vector
 }
 
-func (l *Log) countPopularity(counts []int32, cutoff float64) {
+func (l *Log) countPopularity(counts []int32, held holdout) {
 	recent, newest := make([]float64, len(counts)), 0.0
-	for _, b := range l.baskets {
+	for customer, b := range l.baskets {
 		weight := decay(l.calendar.age(b.time()), sharedHalfLife)
 		for _, n := range b.lines[b.from:] {
-			if l.trainsOn(n, cutoff) {
+			if l.trainsOn(customer, n, held) {
 				recent[n.item], newest = recent[n.item]+weight, max(newest, weight)
 			}
 		}
@@ -62,17 +62,18 @@ func (l *Log) countPopularity(counts []int32, cutoff float64) {
 	}
 }
 
-func (l *Log) trainsOn(n line, cutoff float64) bool {
-	return n.bought && n.use == Train && n.time < cutoff && n.item < l.Items.released
+func (l *Log) trainsOn(customer float64, n line, held holdout) bool {
+	return n.bought && n.use == Train && !held.has(customer, n.time) && n.item < l.Items.released
 }
 
 // itemSets returns the distinct items that each customer contributes to the counts.
-func (l *Log) itemSets(cutoff float64) (sets [][]int32) {
+func (l *Log) itemSets(held holdout) (sets [][]int32) {
 	seenBy, items := make([]int, l.Items.released), []int32(nil)
 	for _, customer := range slices.Sorted(maps.Keys(l.customers)) {
 		items = items[:0]
 		for _, n := range slices.Backward(l.customers[customer]) {
-			if len(items) < maxCustomerItems && l.trainsOn(n, cutoff) && seenBy[n.item] <= len(sets) {
+			if len(items) < maxCustomerItems && l.trainsOn(customer, n, held) &&
+				seenBy[n.item] <= len(sets) {
 				items, seenBy[n.item] = append(items, n.item), len(sets)+1
 			}
 		}

@@ -50,9 +50,13 @@ func (r *Recommender) Validate() (outcomes []Outcome) {
 }
 
 // Test evaluates the current weights on the baskets that consist of Test rows, oldest first. If
-// there are more than `limit`, it takes an evenly spaced sample.
+// there are more than `limit`, it takes an evenly spaced sample. It skips baskets from the training
+// period, such as those of an old export that was imported late.
 func (r *Recommender) Test(limit int) (outcomes []Outcome) {
-	baskets := selection{func(b basket) bool { return b.use == Test }, limit}
+	trainedUntil := r.Log.holdout().time
+	baskets := selection{func(_ float64, b basket) bool {
+		return b.use == Test && (b.time() >= trainedUntil || math.IsInf(trainedUntil, 1))
+	}, limit}
 	r.replay(baskets, func(customer float64, t *target) {
 		outcomes = append(outcomes, r.measure(customer, t, r.weights))
 	})
@@ -80,21 +84,23 @@ func (r *Recommender) measure(customer float64, t *target, w Weights) Outcome {
 
 // selection describes the baskets to evaluate.
 type selection struct {
-	has   func(basket) bool
+	has   func(customer float64, b basket) bool
 	limit int
 }
 
 func (r *Recommender) heldOut() selection {
-	cutoff := r.Log.cutoff()
-	return selection{func(b basket) bool { return b.use != Test && b.time() >= cutoff }, maxHeldOut}
+	held := r.Log.holdout()
+	return selection{func(customer float64, b basket) bool {
+		return b.use != Test && held.has(customer, b.time())
+	}, maxHeldOut}
 }
 
 // replay calls `each` for the selected baskets in time order. During a call, r.signals holds what
 // was known before the basket. Without Options.Repeats, it skips baskets that have no new item.
 func (r *Recommender) replay(baskets selection, each func(customer float64, t *target)) {
 	l, start, selected := r.Log, math.Inf(1), 0
-	for _, b := range l.baskets {
-		if baskets.has(b) {
+	for customer, b := range l.baskets {
+		if baskets.has(customer, b) {
 			start, selected = min(start, b.time()), selected+1
 		}
 	}
@@ -116,7 +122,7 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 	r.signals.recent = recent
 	t, counted, credit := &target{has: make([]bool, l.Items.Len())}, 0, 0
 	for _, e := range events {
-		if baskets.has(e.basket) {
+		if baskets.has(e.customer, e.basket) {
 			credit += min(baskets.limit, selected)
 		}
 		if credit < selected {

@@ -11,6 +11,11 @@ import (
 // Items numbers a log's items. A release's items keep their ids, which start at 1. Items that only
 // the node knows follow them.
 type Items struct {
+	// Private, if not nil, reports whether the name of an item that the release lacks may be shown
+	// only to the customers who bought it. Set it before adding rows.
+	Private func(name string) bool
+
+	private         map[int32]bool
 	first, released int32    // the release's items have ids from first to released-1
 	names           []string // by id
 	ids             map[string]int32
@@ -20,7 +25,7 @@ type Items struct {
 
 func newItems(label *schemas.Column) *Items {
 	c := &Items{first: int32(label.Min), released: int32(label.Max) + 1, names: []string{""},
-		ids: map[string]int32{}}
+		ids: map[string]int32{}, private: map[int32]bool{}}
 	for id := int32(1); id < c.released; id++ {
 		name := nameIn(label, id)
 		c.names, c.ids[schemas.Composed(name)] = append(c.names, name), id
@@ -48,6 +53,9 @@ func (c *Items) add(name string) int32 {
 	})
 	c.names, c.local = append(c.names, name), slices.Insert(c.local, at, id)
 	c.ids[name], c.catalogue = id, nil
+	if c.Private != nil && c.Private(name) {
+		c.private[id] = true
+	}
 	return id
 }
 

@@ -33,6 +33,20 @@ type line struct {
 	bought bool
 }
 
+// sameOrder reports whether a later line continues the order of n. Receipt numbers may be reused,
+// so it must follow within a day.
+func (n line) sameOrder(later line) bool {
+	return n.order != 0 && n.order == later.order && math.Abs(later.time-n.time) < secondsPerDay
+}
+
+// position identifies an item of an order. Without an order, the time takes its place.
+func (n line) position() line {
+	if n.order != 0 {
+		return line{order: n.order, item: n.item}
+	}
+	return line{time: n.time, item: n.item}
+}
+
 // layout locates the values of a line in the rows of one schema. An absent column has offset -1.
 type layout struct {
 	schema                                *schemas.Schema
@@ -92,37 +106,50 @@ func formBaskets(lines []line) {
 		return cmp.Or(cmp.Compare(a.order, b.order), cmp.Compare(a.time, b.time))
 	})
 	for i := 1; i < len(lines); i++ {
-		if lines[i].order != 0 && lines[i].order == lines[i-1].order {
+		if lines[i-1].sameOrder(lines[i]) {
 			lines[i].time = lines[i-1].time
 		}
 	}
 	slices.SortFunc(lines, func(a, b line) int {
 		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.item, b.item),
-			cmp.Compare(a.use, b.use), cmp.Compare(a.quantity, b.quantity))
+			cmp.Compare(a.order, b.order), cmp.Compare(a.quantity, b.quantity), cmp.Compare(a.use, b.use))
 	})
-	voided := map[[2]uint32]bool{}
+	markPurchases(lines)
+}
+
+// markPurchases sets line.bought in sorted lines. It walks backwards, so that returned units cancel
+// the latest purchases of their item.
+func markPurchases(lines []line) {
+	voided, returned := map[line]bool{}, map[int32]float32{}
 	for _, n := range lines {
-		if n.cancelled && n.order != 0 {
-			voided[[2]uint32{n.order, uint32(n.item)}] = true
+		if n.cancelled {
+			voided[n.position()] = true
 		}
 	}
-	// Walk backwards, so that returned units cancel the latest purchases of their item.
-	returned, units := map[int32]float32{}, float32(0)
+	var units, void, back float32 // of the current basket and item
 	for i := len(lines) - 1; i >= 0; i-- {
 		n := &lines[i]
-		n.bought = false
-		if !n.cancelled && !voided[[2]uint32{n.order, uint32(n.item)}] {
+		more := i > 0 && lines[i-1].time == n.time && lines[i-1].item == n.item
+		switch n.bought = false; {
+		// Overlapping exports repeat lines, so identical lines count once.
+		case more && lines[i-1].order == n.order && lines[i-1].quantity == n.quantity:
+		case n.quantity < 0:
+			back -= n.quantity
+		case voided[n.position()]:
+			void += n.quantity
+		default:
 			units += n.quantity
 		}
-		if i > 0 && lines[i-1].time == n.time && lines[i-1].item == n.item {
+		if more {
 			continue
 		}
-		units -= returned[n.item]
-		if units < 0 {
-			returned[n.item] = -units
+		// A refunded order may also have a credit note, which must not cancel a second purchase.
+		back = max(back+returned[n.item]-void, 0)
+		if back > units {
+			returned[n.item] = back - units
 		} else {
 			delete(returned, n.item)
 		}
-		n.bought, units = units > 0, 0
+		n.bought, units, void, back = units > back, 0, 0, 0
 	}
 }

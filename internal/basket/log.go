@@ -3,7 +3,6 @@ package basket
 import (
 	"iter"
 	"maps"
-	"math"
 	"slices"
 
 	"choir.example/internal/data/schemas"
@@ -52,7 +51,7 @@ func (l *Log) Remove(s *schemas.Schema, row schemas.Row) {
 	customer, n, ok := l.edit(s, row)
 	at := slices.IndexFunc(l.customers[customer], func(o line) bool {
 		return o.item == n.item && o.order == n.order && o.quantity == n.quantity &&
-			o.cancelled == n.cancelled && (o.order != 0 || o.time == n.time)
+			o.cancelled == n.cancelled && (o.time == n.time || o.sameOrder(n))
 	})
 	if ok && at >= 0 {
 		l.customers[customer] = slices.Delete(l.customers[customer], at, at+1)
@@ -149,25 +148,4 @@ func (l *Log) baskets(yield func(float64, basket) bool) {
 			}
 		}
 	}
-}
-
-// A log holds out the newest tenth of its baskets, up to maxHeldOut.
-const heldOutShare, maxHeldOut = 10, 1000
-
-// cutoff returns the time from which baskets are held out, or +Inf if there are too few. Baskets
-// with the same time stay together, and the oldest are never held out.
-func (l *Log) cutoff() float64 {
-	var times []float64
-	for _, b := range l.baskets {
-		if b.use != Test {
-			times = append(times, b.time())
-		}
-	}
-	slices.Sort(times)
-	for _, time := range times[len(times)-min(len(times)/heldOutShare, maxHeldOut):] {
-		if time > times[0] {
-			return time
-		}
-	}
-	return math.Inf(1)
 }

@@ -60,6 +60,7 @@ func TestEvaluationEqualsEarlierPrediction(t *testing.T) {
 	for c := range 50 { // these sales would make the missed item popular
 		after.Add(s, sale{customer: float64(2000 + c), day: 200, item: float64(list[10])}.row(), Test)
 	}
+	after.Add(s, sale{customer: 1, day: sales[0].day, item: 1}.row(), Test) // imported late
 	r := NewRecommender(Fit(before), after, allowAll)
 	r.Tune()
 	want := (1/math.Log2(3) + 1/math.Log2(8)) / (1 + 1/math.Log2(3) + .5)
@@ -75,7 +76,7 @@ func TestEvaluationEqualsEarlierPrediction(t *testing.T) {
 func TestHeldOutBasketsAreNotCounted(t *testing.T) {
 	s, sales := catalogue(t, 400), shop(1, 100, true)
 	l := logOf(s, sales)
-	cutoff, changed := l.cutoff(), 0
+	cutoff, changed := l.holdout().time, 0
 	for i, one := range sales {
 		if one.row()[1] >= cutoff {
 			sales[i].item, changed = 1, changed+1
@@ -96,5 +97,18 @@ func TestItemsQueryMatchesTheModelAlone(t *testing.T) {
 		if item < 43 || item > 80 || math.Abs(shares[i]-want) > 1e-5 {
 			t.Errorf("item %d has share %v, want an item of the same taste with %v", item, shares[i], want)
 		}
+	}
+}
+
+func TestOneBusyDayIsNotAllHeldOut(t *testing.T) {
+	sales := []sale{{item: 1}}
+	for customer := range 1000 {
+		sales = append(sales, sale{customer: float64(1 + customer), day: 1, item: 2})
+	}
+	l := logOf(catalogue(t, 2), sales)
+	m := Fit(l)
+	held := len(NewRecommender(m, l, allowAll).Validate())
+	if held < 70 || held > 130 || int(m.customers[2])+held != 1000 {
+		t.Errorf("%v baskets are counted and %d held out, want about 900 and 100", m.customers[2], held)
 	}
 }

@@ -145,7 +145,7 @@ func (s *signals) mix(w Weights, local bool) {
 	}
 	for _, item := range s.items.local {
 		s.scores[item] = excluded
-		if local && s.recent.baskets[item] > 0 {
+		if local && s.recent.baskets[item] > 0 && (!s.items.private[item] || s.bought[item] > 0) {
 			s.scores[item] = float32(recent * s.recent.weights[item])
 		}
 	}

@@ -31,9 +31,11 @@ func sketchLen(ids int) int {
 // cell. The margin is for nodes that missed the first round.
 func (s sketch) capacity() int { return len(s) / cellLen * 3 / 5 }
 
-// hash returns the i-th hash of the pair's items, using the finaliser of SplitMix64.
-func (p pair) hash(i int) uint64 {
-	h := p.key() + uint64(i+1)*0x9e3779b97f4a7c15
+// hash returns the i-th hash of the pair's items.
+func (p pair) hash(i int) uint64 { return mix(p.key() + uint64(i+1)*0x9e3779b97f4a7c15) }
+
+// mix is the finaliser of SplitMix64.
+func mix(h uint64) uint64 {
 	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
 	h = (h ^ h>>27) * 0x94d049bb133111eb
 	return h ^ h>>31

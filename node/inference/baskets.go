@@ -3,8 +3,11 @@ package inference
 import (
 	"math"
 	"slices"
+	"strings"
+	"unicode"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/unavailable"
 	"choir.example/internal/predict/predictor"
@@ -29,6 +32,7 @@ type purchases struct {
 // mixture's weights. The table may be nil.
 func loadPurchases(m *model.Model, table *store.Store, limit int, local bool) (*purchases, error) {
 	p := &purchases{Recommender: predictor.NewRecommender(m, basket.NewLog(m.Schema), local)}
+	p.Log.Items.Private = looksPersonal
 	history := schemas.PurchaseHistory(m.Schema)
 	p.customer, _ = m.Schema.Place(history.By)
 	p.from, p.to = m.Schema.Place(history.Name)
@@ -42,18 +46,66 @@ func loadPurchases(m *model.Model, table *store.Store, limit int, local bool) (*
 	if schemas.PurchaseHistory(own) == nil || !schemas.NewTerms(own, m.Schema).Related() {
 		return p, nil
 	}
-	var batch store.Batch
-	for block := sn.Blocks() - 1; block >= 0 && (limit == 0 || p.Log.Len() < limit); block-- {
-		if err := sn.ReadWithWaiting(block, &batch); err != nil {
-			return nil, err
-		}
-		for i := range batch.Len() {
-			p.add(own, batch.Row(i))
-		}
+	at := timePlace(own)
+	oldest, ties, err := oldestToLoad(sn, at, limit)
+	if err != nil {
+		return nil, err
 	}
+	err = eachRow(sn, func(row schemas.Row) {
+		if row[at] == oldest {
+			ties--
+		}
+		if row[at] > oldest || row[at] == oldest && ties >= 0 {
+			p.add(own, row)
+		}
+	})
 	p.Tune()
 	p.tunedOn = p.Log.Len()
-	return p, nil
+	return p, err
+}
+
+// oldestToLoad returns the oldest time among a table's newest `limit` rows, and how many of them
+// have that time. An export need not be sorted, so the stored order does not show this.
+func oldestToLoad(sn *store.Snapshot, at, limit int) (oldest float64, ties int, _ error) {
+	rows := sn.Count(store.Train) + sn.Count(store.Validation) + sn.Count(store.Held) + sn.Waiting()
+	if limit == 0 || rows <= limit {
+		return math.Inf(-1), 0, nil
+	}
+	var times []float64
+	keepNewest := func() {
+		slices.Sort(times)
+		times = slices.Delete(times, 0, max(len(times)-limit, 0))
+	}
+	err := eachRow(sn, func(row schemas.Row) {
+		times = append(times, row[at])
+		if len(times) >= 2*limit {
+			keepNewest()
+		}
+	})
+	keepNewest()
+	for ties < len(times) && times[ties] == times[0] {
+		oldest, ties = times[0], ties+1
+	}
+	return oldest, ties, err
+}
+
+func eachRow(sn *store.Snapshot, each func(schemas.Row)) error {
+	var batch store.Batch
+	for block := range sn.Blocks() {
+		if err := sn.ReadWithWaiting(block, &batch); err != nil {
+			return err
+		}
+		for i := range batch.Len() {
+			each(batch.Row(i))
+		}
+	}
+	return nil
+}
+
+// looksPersonal reports whether an item's name seems to hold personal data, as a gift card's may.
+// A name without letters is taken to be a barcode.
+func looksPersonal(name string) bool {
+	return strings.ContainsFunc(name, unicode.IsLetter) && coltype.Personal(name) != ""
 }
 
 func timePlace(s *schemas.Schema) (at int) {
@@ -136,6 +188,9 @@ func (r basketRanker) Rank(q predictor.Request, k int, w *predictor.Warnings) ([
 		if list.raw != nil {
 			local, _, _ := catalogue.Find(list.raw) // readItemLists has reported any error
 			query.Exclude = append(local, exclude...)
+			// The release may have read the first word of a new item's name as another item.
+			query.With = slices.DeleteFunc(slices.Clone(list.ids),
+				func(id int32) bool { return !slices.Contains(local, id) })
 		}
 		r.mu.Lock()
 		best, shares := p.Recommend(query)

@@ -418,3 +418,22 @@ func TestBasketWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestPersonalItemIsOfferedOnlyToItsBuyer(t *testing.T) {
+	const card = "Gift card for jane@example.com"
+	s := newBasketShop(t)
+	s.send("a,c7,2026-03-11 10:00," + card + ",1\nb,c7,2026-03-11 10:00,4111111111111111,1\n")
+	s.wantOffered("customer=c7", card, true)
+	s.wantOffered("customer=c2", card, false)
+	s.wantOffered("customer=c2", "4111111111111111", true)
+}
+
+func TestRowLimitKeepsTheNewestPurchases(t *testing.T) {
+	s := newBasketShop(t)
+	s.send("a,new,2026-03-11 10:00,i1,1\nb,old,2026-03-01 10:00,i2,1\n")
+	p, err := loadPurchases(s.model, s.deps.Tables.Main(), 10, true)
+	s.must(err)
+	if l := p.Log; l.Len() != 10 || !l.Knows(schemas.HashOwner("new")) || l.Knows(schemas.HashOwner("old")) {
+		t.Errorf("the index has %d rows, want the 10 with the latest times", l.Len())
+	}
+}

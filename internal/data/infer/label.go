@@ -51,7 +51,7 @@ func (d *drafter) convertLabel(p *profile) error {
 	if d.how.Positive == "" && d.options.Assume && !p.fits(schemas.Boolean) {
 		d.how.Positive = p.positive()
 	}
-	if err := p.asLabel(d.rows, d.how.Positive != ""); err != nil {
+	if err := p.asLabel(d.rows, d.how.Positive != "", p.header.Item && d.isEventLog(p)); err != nil {
 		return err
 	}
 	if len(p.words) == 1 && d.rows >= fewRows {
@@ -194,7 +194,7 @@ func (p *profile) positive() string {
 // asLabel converts the column to a kind that is valid for a label. It returns an error if the
 // column cannot be a label. `positive` is true if the format options name the label's positive
 // class.
-func (p *profile) asLabel(rows int, positive bool) error {
+func (p *profile) asLabel(rows int, positive, items bool) error {
 	was, why := p.column, p.ignored
 	p.column, p.ignored, p.note = schemas.Column{Name: p.name, Required: true}, "", ""
 	h := p.header
@@ -219,14 +219,14 @@ func (p *profile) asLabel(rows int, positive bool) error {
 		p.column.Kind = schemas.Numeric
 		p.column.Min, p.column.Max = schemas.PaddedRange(p.low, p.high)
 	default:
-		return p.listClasses(rows)
+		return p.listClasses(rows, items)
 	}
 	return nil
 }
 
-// listClasses makes the label a category column, with one class for each distinct value. Only
-// items may be left out, because a classifier must be able to predict each class.
-func (p *profile) listClasses(rows int) error {
+// listClasses makes the label a category column, with one class for each distinct value. Only a
+// purchase log's items may be left out, because a classifier must be able to predict each class.
+func (p *profile) listClasses(rows int, items bool) error {
 	if p.words == nil || p.unique && rows >= fewRows || p.rounded {
 		return fmt.Errorf("expected numbers, or at most %d distinct values that repeat", schemas.MaxNames)
 	}
@@ -235,7 +235,7 @@ func (p *profile) listClasses(rows int) error {
 	if p.fits(schemas.Numeric) {
 		p.note = "the numbers are treated as classes"
 	}
-	if p.header.Item {
+	if items {
 		words = p.withoutPersonalItems(words)
 	}
 	few := 0

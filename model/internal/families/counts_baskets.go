@@ -105,8 +105,8 @@ func (p basketPredictor) Predict(x, out []float32) {
 		for i, v := range x[:width] {
 			items[i] = int32(max(nn.ID(v, p.table.items), 0))
 		}
-		slices.Sort(items) // the rounding of the sum must not depend on the order
-		p.model.Related(scores, items)
+		slices.Sort(items)
+		p.model.Related(scores, slices.Compact(items))
 		logInPlace(scores)
 		x = x[width:]
 	}
@@ -116,7 +116,11 @@ func (p basketPredictor) Predict(x, out []float32) {
 func (b basketCounts) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
 	c := b.table
 	there, spread := c.onnxNeighbours(g, weights, input)
-	voted := g.Reshape(g.Binary("MatMul", g.Reshape(there, 1, len(c.positionWeights)), spread), c.items)
+	// An item that is listed n times gets 1/n of a vote each time.
+	places, ids := len(c.positionWeights), g.CastIDs(input)
+	same := g.CastFloat(g.Binary("Equal", g.Reshape(ids, places, 1), g.Reshape(ids, 1, places)))
+	votes := g.Binary("Div", g.Reshape(there, 1, places), onnxRowSums(g, same))
+	voted := g.Reshape(g.Binary("MatMul", votes, spread), c.items)
 	voted = g.Unary("Relu", voted)
 	shares := g.Binary("Div", voted, g.Binary("Max", onnxRowSums(g, voted), g.Scalar(minProbability)))
 	return c.onnxLog(g, g.Binary("Add", g.Binary("Mul", shares, g.Scalar(1-basket.PopularShare)),

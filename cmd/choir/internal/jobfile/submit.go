@@ -57,6 +57,9 @@ func (s *Submission) Submit(
 	if note := s.WindowNote(); note != "" {
 		fmt.Fprintln(stderr, "choir: note:", note)
 	}
+	if note := s.sequenceNote(); note != "" {
+		fmt.Fprintln(stderr, "choir: note:", note)
+	}
 	if note := s.ZoneNote(); note != "" {
 		fmt.Fprintln(stderr, "choir: warning:", note)
 	}

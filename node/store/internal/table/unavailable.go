@@ -57,11 +57,14 @@ func (t *Table) ChangeUnavailable(
 	}
 	defer tx.Abort()
 	old, err := t.Unavailable()
-	if err != nil {
+	damaged := err != nil
+	if damaged && c.Set == nil {
 		return nil, err
+	} else if damaged {
+		old = &unavailable.List{}
 	}
 	next, err := c.Apply(old.Items)
-	if err != nil || slices.Equal(next.Items, old.Items) {
+	if err != nil || !damaged && slices.Equal(next.Items, old.Items) {
 		return next, err
 	}
 	if err := tx.PutJSON(unavailableName, next); err != nil {
