@@ -52,13 +52,13 @@ def baselines(bought: pd.DataFrame, users: np.ndarray) -> Iterator[tuple[str, np
     x = decayed(np.inf).sign()
     head = np.argsort(-np.asarray(x.sum(0))[0])[:EASE_ITEMS]
     gram = (x[:, head].T @ x[:, head]).toarray()
-    for penalty in 200, 2000:
+    for penalty in 200.0, 2000.0:
         weights = np.linalg.inv(gram + penalty * np.eye(len(head), dtype="f4"))
         weights /= -weights.diagonal()
         np.fill_diagonal(weights, 0)
         scores = np.zeros_like(popular)
         scores[:, head] = decayed(90)[users][:, head] @ weights
-        yield f"EASE, penalty {penalty}", scores
+        yield f"EASE, penalty {penalty:.0f}", scores
     for alpha, penalty in (1, 0.01), (5, 50):
         als = AlternatingLeastSquares(factors=64, alpha=alpha, regularization=penalty, random_state=1)
         als.fit(x, show_progress=False)

@@ -499,8 +499,8 @@ func fieldsOf(t *testing.T, m []byte) map[uint64][]wireField {
 
 // The cases cover every kind of layer.
 func TestONNXCoversLayers(t *testing.T) {
-	// TestONNXOfTrees and TestONNXOfForests cover these kinds, which have no int8 variant.
-	seen := map[string]bool{TreesName: true, families.ForestKind: true}
+	// Separate tests cover these kinds, which have no int8 variant.
+	seen := map[string]bool{TreesName: true, families.ForestKind: true, families.BasketsKind: true}
 	for _, c := range onnxCases(t) {
 		for _, l := range c.spec.Layers {
 			seen[l.Kind] = true

@@ -194,6 +194,8 @@ func TestLiveBasketsOfNewItemsFollowPersonalise(t *testing.T) {
 		withGrocer(t, personalise, func(t *testing.T, g *grocer) {
 			time.Sleep(time.Minute)
 			g.sell(100, func(int) int { return 101 })
+			time.Sleep(24 * time.Hour) // the next day's weights are chosen on these baskets
+			g.sell(100, func(int) int { return 101 })
 			if l := g.live.Later("item"); (l.Baskets.New.Served > 0) != (personalise == nil) {
 				t.Error(personalise, l)
 			}

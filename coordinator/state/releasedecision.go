@@ -72,6 +72,10 @@ func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reaso
 	return nil
 }
 
+// basketMargin lets a basket recommender be two standard errors worse than the served one; see
+// review.Plan.Margin. Its counts are newer, but a day's gain is too small to measure.
+const basketMargin = -20
+
 // whyNotByReview uses the nodes' review to decide whether a new model may be released. In a review,
 // nodes compare the new model with the served model row by row. The result is nil if the model may
 // be released, and otherwise the reason for rejecting it.
@@ -84,6 +88,10 @@ func (j *Job) whyNotByReview(
 ) *reasons.Reason {
 	labelTask := j.task()
 	metricsText := compareMetrics(labelTask, served, own)
+	margin := j.Plan.Margin
+	if j.Declared().Family.Baskets {
+		margin = basketMargin
+	}
 	switch nodes := int64(m.Nodes); {
 	case 2*int64(m.WorseNodes) > nodes && 2*nodes >= own.Nodes:
 		return reasons.New(reasons.WorseForNodes, m.WorseNodes, m.Nodes, metricsText)
@@ -91,9 +99,9 @@ func (j *Job) whyNotByReview(
 		return reasons.New(reasons.WorseForRows, m.WorseNodes, m.Nodes, m.Gain.Count, metricsText)
 	case 4*nodes < 3*own.Nodes || 4*m.Gain.Count < 3*own.Examples:
 		return byFigures
-	case !m.Gain.Exceeds(j.Plan.Margin):
+	case !m.Gain.Exceeds(margin):
 		return reasons.New(reasons.LossNotLower, metricsText, m.Gain.Count,
-			describeMissedMargin(j.Plan.Margin))
+			describeMissedMargin(margin))
 	case isSignificantlyWorse(labelTask, served, own):
 		return reasons.New(reasons.MetricDegraded, metricsText)
 	}

@@ -58,7 +58,7 @@ func (r *Recommender) Backtest(b Later, all, onlyNew []string) (own, given Outco
 	r.signals.forNextBasket(r.Local)
 	t := &target{has: make([]bool, l.Items.Len())}
 	t.set(bought, r.signals.bought, r.Repeats)
-	own = r.measure(b.Customer, t, r.weights)
+	own = r.measure(b.Customer, t, r.choice)
 	given, ok = own, t.all > 0
 	given.Served = t.ndcg(allIDs, t.all)
 	t.set(bought, r.signals.bought, false)

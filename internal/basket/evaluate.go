@@ -13,13 +13,6 @@ const (
 	ShortHistory = 2
 )
 
-// The baselines rank by the node's recent popularity, and by the customer's own purchases. Each
-// fills its list from the next signal.
-var (
-	popularWeights  = Weights{Local: 1, Shared: 1e-6}
-	buyAgainWeights = Weights{BuyAgain: 1e4, Local: 1, Shared: 1e-6}
-)
-
 // Outcome holds the NDCG@10 of the predictions for one basket. They used only earlier purchases.
 type Outcome struct {
 	Customer                  float64
@@ -39,12 +32,12 @@ func (o Outcome) Loss() float64 { return 1 - (o.Served+o.ServedNew)/2 }
 func (r *Recommender) Validate() (outcomes []Outcome) {
 	baskets := r.heldOut()
 	compared := r.compare(baskets)
-	var weights [foldCount]Weights
-	for i := range weights {
-		weights[i] = compared.best(i)
+	var choices [foldCount]choice
+	for i := range choices {
+		choices[i] = compared.best(i)
 	}
 	r.replay(baskets, func(customer float64, t *target) {
-		outcomes = append(outcomes, r.measure(customer, t, weights[foldOf(customer)]))
+		outcomes = append(outcomes, r.measure(customer, t, choices[foldOf(customer)]))
 	})
 	return outcomes
 }
@@ -58,12 +51,12 @@ func (r *Recommender) Test(limit int) (outcomes []Outcome) {
 		return b.use == Test && (b.time() >= trainedUntil || math.IsInf(trainedUntil, 1))
 	}, limit}
 	r.replay(baskets, func(customer float64, t *target) {
-		outcomes = append(outcomes, r.measure(customer, t, r.weights))
+		outcomes = append(outcomes, r.measure(customer, t, r.choice))
 	})
 	return outcomes
 }
 
-func (r *Recommender) measure(customer float64, t *target, w Weights) Outcome {
+func (r *Recommender) measure(customer float64, t *target, c choice) Outcome {
 	s := &r.signals
 	score := func(w Weights, local bool) (onAll, onNew float64) {
 		s.mix(w.allowing(local), local)
@@ -76,9 +69,11 @@ func (r *Recommender) measure(customer float64, t *target, w Weights) Outcome {
 		return onAll, onNew
 	}
 	o := Outcome{Customer: customer, HasNew: t.new > 0, Short: s.baskets <= ShortHistory}
-	o.Served, o.ServedNew = score(w, r.Local)
-	o.Popular, o.PopularNew = score(popularWeights, true)
-	o.BuyAgain, _ = score(buyAgainWeights, true)
+	o.Served, o.ServedNew = score(c.weights, r.Local)
+	o.Popular, o.PopularNew = score(popularBaseline(c.sharedBaseline), true)
+	buyAgain := popularBaseline(c.sharedBaseline) // popularity fills a short list
+	buyAgain.BuyAgain = 1e4
+	o.BuyAgain, _ = score(buyAgain, true)
 	return o
 }
 

@@ -19,14 +19,14 @@ type Recommender struct {
 	// Pause, if not nil, is called before each basket that is evaluated.
 	Pause func()
 
-	weights Weights
+	choice
 	signals signals
 }
 
 // NewRecommender returns a Recommender with default weights. The model and the log must be for the
 // same schema.
 func NewRecommender(m Model, l *Log, o Options) *Recommender {
-	return &Recommender{Options: o, Log: l, weights: defaultWeights(true),
+	return &Recommender{Options: o, Log: l, choice: choice{weights: defaultWeights(true)},
 		signals: signals{model: m, items: l.Items, customerScale: inverse(m.allCustomers())}}
 }
 

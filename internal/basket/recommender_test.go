@@ -2,6 +2,7 @@ package basket
 
 import (
 	"math"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"testing"
@@ -110,5 +111,30 @@ func TestOneBusyDayIsNotAllHeldOut(t *testing.T) {
 	held := len(NewRecommender(m, l, allowAll).Validate())
 	if held < 70 || held > 130 || int(m.customers[2])+held != 1000 {
 		t.Errorf("%v baskets are counted and %d held out, want about 900 and 100", m.customers[2], held)
+	}
+}
+
+func TestPopularityBaselineIsTheStrongerOne(t *testing.T) {
+	s, rng := catalogue(t, 400), rand.New(rand.NewPCG(1, 0))
+	// A fifth of the sales go to ten best sellers, of which the first is given.
+	steady := func(baskets, days, first int) *Log {
+		var sales []sale
+		for i := range baskets {
+			item := 1 + rng.IntN(400)
+			if i%5 == 0 {
+				item = first + rng.IntN(10)
+			}
+			sales = append(sales, sale{customer: float64(i), day: float64(i * days / baskets), item: float64(item)})
+		}
+		return logOf(s, sales)
+	}
+	small, different := steady(1000, 1000, 1), steady(1000, 10, 101)
+	m := Fit(small, different, steady(9000, 10, 1))
+	for l, want := range map[*Log]bool{small: true, different: false} {
+		r := NewRecommender(m, l, allowAll)
+		r.Tune()
+		if r.sharedBaseline != want {
+			t.Errorf("the baseline is federated: %v, want %v", r.sharedBaseline, want)
+		}
 	}
 }

@@ -59,8 +59,23 @@ func (r *Recommender) candidates() []Weights {
 	return all
 }
 
+// choice holds what is chosen on held-out baskets.
+type choice struct {
+	weights Weights
+	// sharedBaseline is true if the federated popularity is a stronger baseline than the node's own,
+	// as it is for a small node with steady demand.
+	sharedBaseline bool
+}
+
+func popularBaseline(shared bool) Weights {
+	if shared {
+		return Weights{Local: 1e-6, Shared: 1}
+	}
+	return Weights{Local: 1, Shared: 1e-6}
+}
+
 // Tune chooses the weights on the log's held-out baskets.
-func (r *Recommender) Tune() { r.weights = r.compare(r.heldOut()).best(-1) }
+func (r *Recommender) Tune() { r.choice = r.compare(r.heldOut()).best(-1) }
 
 // foldCount is the number of groups of customers in cross-validation.
 const foldCount = 5
@@ -71,6 +86,7 @@ func foldOf(customer float64) int { return int(math.Mod(customer, foldCount)) }
 type comparison struct {
 	candidates []Weights
 	gains      [][foldCount]eval.Sample
+	sharedLead [foldCount]float64 // the gain of federated over local popularity
 }
 
 // compare evaluates all candidates on the selected baskets.
@@ -81,6 +97,8 @@ func (r *Recommender) compare(baskets selection) comparison {
 	r.replay(baskets, func(customer float64, t *target) {
 		list.fill(&r.signals, r.Options)
 		fold, base := foldOf(customer), list.objective(c.candidates[0], t)
+		c.sharedLead[fold] += list.objective(popularBaseline(true), t) -
+			list.objective(popularBaseline(false), t)
 		for i, w := range c.candidates {
 			c.gains[i][fold].Add(list.objective(w, t) - base)
 		}
@@ -90,7 +108,7 @@ func (r *Recommender) compare(baskets selection) comparison {
 
 // best returns the best candidate on all folds except one. A gain counts only by what exceeds
 // zScore standard errors, because a small node would otherwise fit noise.
-func (c comparison) best(except int) Weights {
+func (c comparison) best(except int) choice {
 	const zScore = 1.5
 	best, bestGain := c.candidates[0], 0.0
 	for i, folds := range c.gains {
@@ -106,7 +124,13 @@ func (c comparison) best(except int) Weights {
 			best, bestGain = c.candidates[i], gain
 		}
 	}
-	return best
+	lead := 0.0
+	for k, gain := range c.sharedLead {
+		if k != except {
+			lead += gain
+		}
+	}
+	return choice{best, lead > 0}
 }
 
 // shortlist holds the items that rank high by some signal. Comparing the candidates on these alone

@@ -37,6 +37,9 @@ func InputsDigest(s *schemas.Schema) string {
 				c.Part, c.Since, c.Duration}, slices.Sorted(slices.Values(c.OneOf)), c.Filled))
 		}
 	}
+	if s.Baskets {
+		columns = append(columns, "baskets")
+	}
 	slices.Sort(columns)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %q", s.Label, schemas.LabelDelay(s), columns))
 	return hex.EncodeToString(sum[:4])

@@ -10,8 +10,8 @@ import (
 	"choir.example/model"
 )
 
-// basket is a schema with five items and histories of up to two items.
-const basket = `{"name":"s","unit":"purchase","label":"item","columns":[` +
+// fiveItems is a schema with five items and histories of up to two items.
+const fiveItems = `{"name":"s","unit":"purchase","label":"item","columns":[` +
 	`{"name":"customer","kind":"id","min":1,"max":9,"owner":true,"required":true},` +
 	`{"name":"at","kind":"time","required":true},` +
 	`{"name":"history","kind":"sequence","length":2,"max":5,"of":"item","by":"customer"},` +
@@ -38,7 +38,7 @@ func (s same) Predict(_, outputs []float32) {
 // The expected values were calculated by hand. The scores rank the items 5, 4, 3, 2, 1, and each
 // ranking excludes the items in the row's history.
 func TestItemsByHand(t *testing.T) {
-	taskUnderTest, err := Of(baskets(t, basket))
+	taskUnderTest, err := Of(baskets(t, fiveItems))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +154,7 @@ func TestHistoryIsNamed(t *testing.T) {
 		// the extra 0 also makes its max differ from the label's
 		{`,"of":"item","by":"customer"`, `0`, "of: item"},
 	} {
-		if _, err := Of(baskets(t, strings.Replace(basket, c.old, c.new, 1))); err == nil ||
+		if _, err := Of(baskets(t, strings.Replace(fiveItems, c.old, c.new, 1))); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("without %s: %v, want %q", c.old, err, c.want)
 		}

@@ -62,6 +62,9 @@ func TestRecurringBasketJob(t *testing.T) {
 				s.importBaskets(400, 4, 9100)
 				s.rests()
 				s.wantRelated(2, 5, 9)
+				s.importBaskets(3, 4, 9120) // too few for a measurable gain
+				s.rests()
+				s.wantRelated(3, 5, 9)
 				s.stopJob()
 			}, withPurchases)
 		})

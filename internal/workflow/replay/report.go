@@ -28,7 +28,7 @@ func (r *Result) Summary() string {
 // BaselineDescription describes what the baseline predicts.
 func (r *Result) BaselineDescription() string {
 	if r.Baskets != nil {
-		return "the node's recent best sellers (popularity), or the customer's own purchases (buy-again)"
+		return "recent best sellers (popularity), or the customer's own purchases (buy-again)"
 	}
 	if r.kind == schemas.ID {
 		return "the most popular items so far"

@@ -72,13 +72,17 @@ recommend: baskets
 // JobFile returns the YAML of a job that trains the model on real nodes once a day. Its arguments
 // are the job's name and the path of the schema, relative to the job file.
 func (m *Model) JobFile(name, schema string) []byte {
+	rule := `# A new model is served if it is better on the newest rows. If its run recomputed the statistics or
+# included older rows again, the model is served even if it is up to one standard error worse.`
+	if m.Name == model.RecommendBaskets {
+		rule = "# A new model is served unless it is significantly worse on the newest baskets."
+	}
 	return fmt.Appendf(nil, `# Best model found by choir try: %s. Other settings use defaults.
 name: %q
 schema: %s
 # Interval between runs. Each run retrains the model with the rows that nodes have imported since.
-# A new model is served if it is better on the newest rows. If its run recomputed the statistics or
-# included older rows again, the model is served even if it is up to one standard error worse.
+%s
 # To train only once, remove the next line.
 every: 24h
-%s`, m.Name, name, schema, m.candidate.yaml)
+%s`, m.Name, name, schema, rule, m.candidate.yaml)
 }

@@ -80,7 +80,7 @@ func (g *Gain) against(rival string) string {
 // SliceNotes returns sentences that explain the table of slices.
 func (r *Result) SliceNotes() []string {
 	return []string{
-		"Popularity lists a node's recent best sellers, and buy-again the customer's own purchases.",
+		"Popularity lists recent best sellers, and buy-again the customer's own purchases.",
 		fmt.Sprintf("A short history has at most %d earlier baskets.", basket.ShortHistory),
 		"Histories and popularity stay up to date during the test, but the models are not retrained.",
 		"Gains have 95 % confidence intervals that are clustered by customer, and hold for all three " +

@@ -23,6 +23,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -186,10 +187,15 @@ func newSubmission(
 		s.Backtest = nil
 		fmt.Fprintf(stderr, "%s: the backtest is left out, because the schema's label or inputs have "+
 			"changed; remove the key, or copy it from a new run of choir try --schema\n", path)
+	} else if s.Backtest != nil && s.schema != nil &&
+		s.schema.Baskets != jobspec.Declare(s.Spec).Family.Baskets {
+		s.Backtest = nil
+		fmt.Fprintf(stderr, "%s: the backtest is left out, because choir try measures another kind of "+
+			"recommender for this schema; remove the key\n", path)
 	}
 	if j.Rounds > s.Spec.Rounds {
-		fmt.Fprintf(stderr, "%s: with %s, the job runs %d round instead of %d\n", path,
-			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
+		fmt.Fprintf(stderr, "%s: with %s, the job runs %s instead of %d\n", path,
+			jobspec.Declare(s.Spec).Family.Name, format.Count(int(s.Spec.Rounds), "round"), j.Rounds)
 	}
 	// Ignore the error. Anything that makes jobspec.View fail would already have made the earlier
 	// call to `resolve` fail.
