@@ -26,6 +26,7 @@ type Choices struct {
 	Group      string   // the group column, or None
 	Inherit    []string // the columns that inherit from their group's first row, or None
 	Owner      string   // the owner column, or None
+	Baskets    bool     // the file is a purchase log
 }
 
 // role records what the caller or an earlier step has decided about a column.
@@ -46,6 +47,9 @@ func (ch *Choices) check(label, positive string) error {
 	case ch.Filled && ch.Since != "", derived && positive != "":
 		return usererr.Usage("--positive, --filled and --since each define the label",
 			"use only one of them")
+	case ch.Baskets && (derived || positive != ""):
+		return usererr.Usage("--baskets needs an item as the label",
+			"omit --positive, --filled and --since")
 	case derived && label == "":
 		return usererr.Usage("--filled and --since require --label",
 			"name the column that holds the outcome with --label COLUMN")

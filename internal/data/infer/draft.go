@@ -40,6 +40,7 @@ type Draft struct {
 	// ones.
 	How      readers.CSV
 	Warnings []string // warnings that the user should read before using the schema
+	Remarks  []string // notes for the terminal only; they may quote values that the schema omits
 
 	// Key and Owner suggest the key columns and the owner column. Neither is applied to the schema,
 	// and either may be empty. `Key` lists the columns that seem to identify a row. `Owner` is an
@@ -211,9 +212,13 @@ func (d *drafter) draft() (*Draft, error) {
 	if err := d.setLabelDelay(out.Schema); err != nil {
 		return nil, err
 	}
-	if !d.draftRecommender(label, out) {
+	switch recommends := d.draftRecommender(label, out); {
+	case !recommends && d.choices.Baskets:
+		err = usererr.WithHint(fmt.Errorf("--baskets: column %s does not hold the names or ids of items",
+			label.name), "name the item column with --label COLUMN")
+	case !recommends:
 		err = d.chooseFeatures(label, out)
-	} else if d.choices.Keep != nil {
+	case d.choices.Keep != nil:
 		err = errors.New("--keep: a recommender has no input other than the customer's history")
 	}
 	if err != nil {

@@ -74,6 +74,9 @@ func (c *collection) findLabel() (*sharedColumn, error) {
 			guess = e.guessLabel()
 		}
 	}
+	if guess == nil && c.choices.Baskets {
+		return nil, all.errNoItem()
+	}
 	if guess == nil {
 		return nil, fmt.Errorf("%s: %w: no column contains numbers or classes", all.name, ErrLabel)
 	}

@@ -26,12 +26,17 @@ func (d *drafter) chooseLabel() (*profile, error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case p == nil && d.choices.Baskets:
+		return nil, d.errNoItem()
 	case p == nil && d.how.Positive != "":
 		return nil, fmt.Errorf("%s: %w: no column of classes has the positive class %s", d.name,
 			ErrLabel, schemas.Quoted(d.how.Positive))
 	case p == nil:
 		return nil, fmt.Errorf("%s: %w: no column contains numbers or classes",
 			d.name, ErrLabel)
+	}
+	if err := d.checkBasketsChoice(p); err != nil {
+		return nil, err
 	}
 	if err := d.convertLabel(p); err != nil {
 		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, p.name, err)
@@ -51,7 +56,11 @@ func (d *drafter) convertLabel(p *profile) error {
 	if d.how.Positive == "" && d.options.Assume && !p.fits(schemas.Boolean) {
 		d.how.Positive = p.positive()
 	}
-	if err := p.asLabel(d.rows, d.how.Positive != "", p.header.Item && d.isEventLog(p)); err != nil {
+	items := d.holdsItems(p) && d.isEventLog(p)
+	if items && p.personal == unsharedValues && d.how.Positive == "" {
+		return d.listSharedItems(p)
+	}
+	if err := p.asLabel(d.rows, d.how.Positive != "", items); err != nil {
 		return err
 	}
 	if len(p.words) == 1 && d.rows >= fewRows {
@@ -62,6 +71,9 @@ func (d *drafter) convertLabel(p *profile) error {
 
 // guessLabel returns the column that is most likely the label, or nil if there is no candidate.
 func (d *drafter) guessLabel() *profile {
+	if d.choices.Baskets {
+		return d.itemColumn()
+	}
 	if positive := schemas.Composed(d.how.Positive); positive != "" {
 		return cmp.Or(d.lastColumn(func(p *profile) bool {
 			return p.isBinaryWith(positive) && !p.numbers && !p.namesNodes
@@ -202,7 +214,7 @@ func (p *profile) asLabel(rows int, positive, items bool) error {
 	// suggests classes. For example, the name "label" does. The name "target" does not, because
 	// such a column may hold counts.
 	classes := p.mayBeClasses() || p.whole && !p.hasUnits() &&
-		(h.Code || h.Item || h.ID || strings.EqualFold(p.name, "label"))
+		(items || h.Code || h.Item || h.ID || strings.EqualFold(p.name, "label"))
 	switch {
 	case p.personal != "":
 		return fmt.Errorf("the column contains %s, which the schema would reveal to every node; "+
@@ -277,6 +289,24 @@ func (p *profile) withoutPersonalItems(items []string) []string {
 	p.note = joinNotes(p.note, format.Plural(fmt.Sprint(omitted),
 		"value looks like personal data and is", "values look like personal data and are")+" not listed")
 	return listed
+}
+
+// listSharedItems makes a label of an item column in which many items have a single buyer, as in a
+// short log. It lists only the other items, because an item's name may identify its only buyer.
+func (d *drafter) listSharedItems(p *profile) error {
+	shared := slices.DeleteFunc(p.nonNullWords(), func(item string) bool {
+		private, sampled := p.private[item]
+		return private || !sampled || !p.listable(item)
+	})
+	if len(shared) < 2 || !p.repeats() && !d.choices.Baskets {
+		return errors.New("too few of its items were bought by more than one customer; export more " +
+			"orders")
+	}
+	p.column = schemas.Column{Name: p.name, Kind: schemas.Category, Required: true, Categories: shared}
+	p.personal, p.ignored, p.note = "", "", ""
+	d.warn(p, fmt.Sprintf("the schema lists only %d of %d items, because an item with a single buyer "+
+		"may identify that person; export more orders to list more", len(shared), len(p.words)))
+	return nil
 }
 
 // asItem converts a category column to an id column with the same listed values.

@@ -129,6 +129,8 @@ func minFrequency(rows int) int {
 	return min(max(rows/100, 2), 5)
 }
 
+const unsharedValues = "values that each belong to a single person"
+
 // hidePrivateValues removes from the draft schema the categories that occur for only one person.
 // For example, a regular customer's postcode is frequent in the file but still identifies that
 // customer. It does nothing unless some column identifies the person that each row is about.
@@ -168,7 +170,7 @@ func (d *drafter) hidePrivateValues() {
 		}
 		if !p.asCategory(d.rows) {
 			p.asHashedID(d.rows)
-			p.personal = "values that each belong to a single person"
+			p.personal = unsharedValues
 		}
 	}
 }

@@ -1,12 +1,34 @@
 package infer
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
+
+// checkBasketsChoice returns an error if the caller asked for a purchase log, but the file has no
+// customer or no time.
+func (d *drafter) checkBasketsChoice(item *profile) error {
+	switch {
+	case !d.choices.Baskets:
+	case d.customerColumn(item) == nil:
+		return d.errNoColumnFor("customer", "--owner")
+	case d.orderColumn(item) == nil:
+		return d.errNoColumnFor("time", "--time")
+	}
+	return nil
+}
+
+func (d *drafter) errNoItem() error { return d.errNoColumnFor("item", "--label") }
+
+func (d *drafter) errNoColumnFor(what, flag string) error {
+	return usererr.WithHint(fmt.Errorf("--baskets: found no %s column in %s", what, d.name),
+		"name it with "+flag+" COLUMN")
+}
 
 // purchaseColumns defines and returns the quantity column and the cancelled columns of a purchase
 // log. `taken` lists the columns that have another use.
@@ -70,4 +92,28 @@ func (p *profile) asCancelled(rows int) bool {
 	}
 	p.column = c
 	return true
+}
+
+// purchaseRemark says how a quantity or cancelled column decides which rows are purchases.
+func (p *profile) purchaseRemark() string {
+	if p.column.Quantity {
+		return fmt.Sprintf("the quantity column is %s: %s", p.name, p.note)
+	}
+	if p.column.OneOf == nil {
+		return fmt.Sprintf("column %s marks cancelled rows: %s", p.name, p.note)
+	}
+	var cancelled, bought []string
+	for _, status := range p.nonNullWords() {
+		if schemas.IsOneOf(&p.column, status) {
+			cancelled = append(cancelled, status)
+		} else {
+			bought = append(bought, status)
+		}
+	}
+	text := fmt.Sprintf("column %s marks cancelled rows with %s", p.name, schemas.QuotedList(cancelled))
+	if bought != nil {
+		text += fmt.Sprintf("; rows with %.500s count as purchases, unless you add the value to oneOf in "+
+			"the schema", schemas.QuotedList(bought))
+	}
+	return text
 }

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
 )
 
 // An interaction log has one row for each time that a customer chose an item. It is drafted as a
@@ -31,10 +32,22 @@ func (p *profile) repeats() bool {
 		p.header.Time || p.fits(schemas.Numeric) && !p.whole {
 		return false
 	}
+	return p.recurs() && (p.words == nil || len(p.words) >= minItems)
+}
+
+// recurs reports whether many of the column's values occur more than once.
+func (p *profile) recurs() bool {
 	if p.words == nil {
 		return !p.unique && !p.long
 	}
-	return len(p.words) >= minItems && 5*len(p.words) <= 4*p.values
+	return 5*len(p.words) <= 4*p.values
+}
+
+// holdsItems reports whether the caller or the label's name says that the label is an item. A name
+// such as "Description" says so only beside a quantity.
+func (d *drafter) holdsItems(label *profile) bool {
+	return d.choices.Baskets || label.header.Item ||
+		coltype.Description(label.name) && label.repeats() && quantityColumn(d.columns) != nil
 }
 
 // namesItems reports whether the column's name, or the prefix of its ids, suggests that it
@@ -76,7 +89,7 @@ func (d *drafter) itemColumn() *profile {
 			named = others[:1]
 		}
 	}
-	if len(named) == 0 || !d.isEventLog(named[0]) {
+	if len(named) == 0 || !d.choices.Baskets && !d.isEventLog(named[0]) {
 		return nil
 	}
 	return named[0]
@@ -93,9 +106,9 @@ func (d *drafter) customerColumn(item *profile) *profile {
 	var found, others []*profile
 	for _, p := range d.columns {
 		switch {
-		case p.owner && p != item && p.repeats():
+		case p.owner && p != item && (d.choices.Baskets || p.recurs() && !p.namesNodes):
 			return p
-		case p == item || !p.repeats() || p.header.Staff:
+		case p == item || !p.repeats() || p.header.Staff || p.header.Item:
 		case p.personal != "":
 			found = append(found, p)
 		case !p.header.Thing():
@@ -134,8 +147,16 @@ func (d *drafter) orderColumn(item *profile) *profile {
 // draftRecommender drafts a recommender schema. It returns false if the file is not an interaction
 // log or the label is not its item column.
 func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
-	if len(item.column.Categories) < 2 || !item.repeats() || !item.namesItems() &&
-		(item.header.Thing() || len(d.columns) > narrowLog) || !d.isEventLog(item) {
+	if len(item.column.Categories) < 2 || !d.isEventLog(item) {
+		return false
+	}
+	likely := item.repeats() && (d.holdsItems(item) || item.namesItems() ||
+		!item.header.Thing() && len(d.columns) <= narrowLog)
+	if !likely && !d.choices.Baskets {
+		if n := len(item.column.Categories); n >= minItems {
+			out.Remarks = append(out.Remarks, fmt.Sprintf("the model is a classifier with %d classes; if "+
+				"%s is the item that a customer bought, pass --baskets for a recommender", n, item.name))
+		}
 		return false
 	}
 	customer, when := d.customerColumn(item), d.orderColumn(item)
@@ -147,7 +168,9 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
 	when.note, customer.note = "", ""
 	if guests := d.rows - customer.values; guests > 0 {
-		customer.note = fmt.Sprintf("%d rows have no customer and are skipped", guests)
+		customer.note = format.Plural(fmt.Sprint(guests), "row has no customer and is",
+			"rows have no customer and are") + " skipped"
+		out.Remarks = append(out.Remarks, customer.note)
 	}
 	undated := when.missing(d.rows)
 	if undated > 0 {
@@ -160,7 +183,9 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	}
 	out.Schema.Baskets = true
 	used := []*profile{item, customer, when}
-	used = append(used, d.purchaseColumns(used)...)
+	for _, p := range d.purchaseColumns(used) {
+		used, out.Remarks = append(used, p), append(out.Remarks, p.purchaseRemark())
+	}
 	for _, p := range d.columns {
 		if slices.Contains(used, p) {
 			out.take(p)

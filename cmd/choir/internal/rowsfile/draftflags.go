@@ -20,6 +20,7 @@ type DraftFlags struct {
 	Group      string   `help:"The column that identifies rows that belong together, such as the order number, or none. Such rows share their split. Default: inferred." placeholder:"COLUMN"`
 	Inherit    []string `help:"A column whose empty cells take the value from the first row of their group, or none. Can be repeated. Default: inferred." placeholder:"COLUMN" sep:"none"`
 	Owner      string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred." placeholder:"COLUMN"`
+	Baskets    bool     `help:"Treat the rows as a purchase log for a recommender. --label is the item, and --owner is the customer. Default: inferred."`
 }
 
 // Given reports whether any of the flags is set.
@@ -42,7 +43,7 @@ func (from SchemaSource) refuseDraftFlags() error {
 	if !flags.Given() {
 		return nil
 	}
-	return usererr.Usage("--filled, --since, --time, --label-delay, --ignore, --keep, --key, --group "+
-		"and --inherit change a drafted schema, but not one that you supply",
+	return usererr.Usage("--filled, --since, --time, --label-delay, --ignore, --keep, --key, --group, "+
+		"--inherit and --baskets change a drafted schema, but not one that you supply",
 		"make the change in the schema file, or omit --schema")
 }

@@ -26,6 +26,9 @@ func explainChoices(t *cli.Terminal, d *infer.Draft, flags DraftFlags, guessed s
 	e.label(guessed)
 	e.dates()
 	e.groups()
+	for _, remark := range d.Remarks {
+		e.note("%s", remark)
+	}
 }
 
 func (e explainer) note(format string, args ...any) {

@@ -123,6 +123,10 @@ func explainKeyAndZone(t *cli.Terminal, d *infer.Draft, keyGiven bool) {
 	switch keys := schemas.NewKeys(d.Schema); {
 	case keys == nil && (keyGiven || d.Schema.LabelDelay != ""):
 		explainMissingKey(t, d)
+	case keys == nil && d.Schema.Baskets:
+		fmt.Fprintln(t.Err, "note: the schema has no key. If exports overlap, the basket recommender "+
+			"counts identical rows once, but they are stored twice; to avoid that, choose a key with "+
+			"--key; see docs/how-to/keys.md")
 	case keys == nil:
 		fmt.Fprintln(t.Err, "note: the schema has no key, because no column reliably identifies a row "+
 			"(row numbers do not). Later exports must not overlap unless you choose a key with --key; "+

@@ -79,6 +79,8 @@ func (h *Header) about(subject []string, last string) {
 		h.Code = true
 	case in(persons, head), in(staff, head):
 		h.Person, h.Staff = true, in(staff, head)
+	case h.ID && in("card 卡", head) && in("member membership loyalty 会员", subject[0]):
+		h.Person = true
 	case in(events, head), h.ID && in(payments, head):
 		h.Reference = true
 	case in(items, head), head == "stock" && h.ID,

@@ -19,6 +19,9 @@ const (
 // Quantity reports whether a column's name says that it holds the number of units bought.
 func Quantity(name string) bool { return describesOrder(split(name), quantities) }
 
+// Description reports whether a column's name says that it describes a line of an order.
+func Description(name string) bool { return describesOrder(split(name), descriptions) }
+
 // Status reports whether a column's name says that it holds the status of an order or of its line.
 func Status(name string) bool { return describesOrder(split(name), statuses) }
 
@@ -40,9 +43,9 @@ func describesOrder(words []string, keywords string) bool {
 // of the values is such a status. A later file may have a status that the values lack.
 func CancelledStatuses(values []string) (all []string) {
 	for _, language := range []string{
-		"cancelled canceled voided refunded", "wc-cancelled wc-refunded", "storniert erstattet",
+		"cancelled canceled returned voided refunded", "wc-cancelled wc-refunded", "storniert erstattet",
 		"annulé annulée remboursé remboursée", "cancelado cancelada reembolsado",
-		"annullato rimborsato", "已取消 交易关闭 已关闭 已退款",
+		"annullato rimborsato", "已取消 交易关闭 已关闭 已退款 退款成功 已退货",
 	} {
 		if slices.ContainsFunc(values, func(v string) bool { return in(language, strings.ToLower(v)) }) {
 			all = append(all, strings.Fields(language)...)

@@ -4,7 +4,8 @@ package coltype
 // Plurals are omitted on purpose: a column named "customers" holds a count, not customer ids.
 const (
 	identifying = `id no nr num number nummer numero número numéro code codigo código codice key
-		ref reference references referenz référence referencia uuid guid token 编号 号 号码 编码 代码`
+		ref reference references referenz référence referencia uuid guid token 编号 号 号码 编码 代码
+		条码 条形码`
 	naming = `name nom nombre nome vorname nachname prenom prénom apellido sobrenome cognome
 		surname firstname lastname fullname username nickname nick login 姓名 名字 昵称 名称 名`
 	fillers = `the of de do da del di du des der unique first last full given family middle

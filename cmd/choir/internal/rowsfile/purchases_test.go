@@ -1,0 +1,61 @@
+package rowsfile
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// sales returns the files of two shops, with 100 orders of three lines. The first order is a guest's.
+func sales(customer, label string, item func(line int) string) []string {
+	text := fmt.Sprintf("order_id,%s,ordered_at,%s,quantity,status\n", customer, label)
+	for i := range 300 {
+		order, who := i/3, ""
+		if order > 0 {
+			who = fmt.Sprint("nc", order%20)
+		}
+		text += fmt.Sprintf("N%d,%s,%s,%s,%d,%s\n", 1000+order, who,
+			time.Unix(1_750_000_000+int64(order)*5000, 0).UTC().Format(time.DateTime), item(i), 1+i%4,
+			strings.Fields("paid paid paid lost returned 已退货 退款成功")[order%7])
+	}
+	return all(text, text)
+}
+
+func teas(line int) string { return fmt.Sprint("tea ", line%31) }
+
+func TestDraftRecognisesPurchaseLogs(t *testing.T) {
+	baskets, forced := all("baskets: true"), DraftFlags{Baskets: true}
+	unnamed := sales("customer_id", "what", teas)
+	checkDrafts(t, map[string]draftCase{
+		"Chinese names": {files: sales("会员卡号", "商品条码", teas), want: baskets},
+		"a given owner": {files: sales("card_no", "barcode", teas), flags: DraftFlags{Owner: "card_no"},
+			want: baskets},
+		"a title": {files: sales("customer_id", "title", teas), label: "title", want: baskets},
+		"a title without a quantity": {label: "title", not: baskets,
+			files: all(strings.Replace(unnamed[0], "what,quantity", "title,age", 1))},
+		"many classes": {files: unnamed, label: "what", want: all("pass --baskets"), not: baskets},
+		"few classes":  {files: unnamed, label: "status", not: all("baskets")},
+		"forced":       {files: unnamed, label: "what", flags: forced, want: baskets},
+		"no item":      {files: unnamed, flags: forced, refusal: `no item column.*\n.*--label`},
+		"no customer": {files: sales("card_no", "sku", teas), flags: forced,
+			refusal: `no customer column.*\n.*--owner`},
+		"no time": {files: unnamed, label: "what", refusal: `no time column.*\n.*--time`,
+			flags: DraftFlags{Baskets: true, Ignore: all("ordered_at")}},
+		"forced personal data": {label: "what", flags: forced, refusal: "e-mail addresses",
+			files: sales("customer_id", "what", func(i int) string { return fmt.Sprint(i%31, "a@b.com") })},
+		"notes": {files: sales("customer_id", "sku", teas), wantJoint: all("stored twice"),
+			want: all("note: the quantity column is quantity", "note: [36] rows have no customer",
+				`note: column status .*"returned", "已退货", "退款成功"; rows with "lost", "paid" count`)},
+	})
+}
+
+func TestDraftOmitsItemsWithASingleBuyer(t *testing.T) {
+	own := func(line int) string { return fmt.Sprint("mug ", line/3%20) }
+	mixed := func(line int) string { return all(own(line), teas(line))[line%2] }
+	checkDrafts(t, map[string]draftCase{
+		"some": {files: sales("customer_id", "sku", mixed), label: "sku",
+			want: all("baskets: true", "lists only 31 of 51 items"), not: all("mug")},
+		"all": {files: sales("customer_id", "sku", own), label: "sku", refusal: "export more orders"},
+	})
+}
