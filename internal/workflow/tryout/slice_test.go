@@ -57,3 +57,10 @@ func TestRepeatedBasketsDoNotNarrowTheInterval(t *testing.T) {
 		t.Errorf("got %s, and %s without repetition", got, interval(1))
 	}
 }
+
+func TestThreeSlicesReadAsAList(t *testing.T) {
+	r := &Result{Slices: []*Slice{{Title: "a"}, {Title: "b"}, {Title: "c"}}}
+	if got := r.slicesThat(func(*Slice) bool { return true }); got != "for a, for b, and for c" {
+		t.Error(got)
+	}
+}

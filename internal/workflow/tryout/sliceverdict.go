@@ -18,6 +18,9 @@ func (r *Result) slicesThat(is func(*Slice) bool) string {
 			titles = append(titles, "for "+s.Title)
 		}
 	}
+	if last := len(titles) - 1; last > 1 {
+		return strings.Join(titles[:last], ", ") + ", and " + titles[last]
+	}
 	return strings.Join(titles, " and ")
 }
 
