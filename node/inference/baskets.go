@@ -139,6 +139,14 @@ func (p *purchases) complete(row schemas.Row, now float64) (unknownOwner bool) {
 	return row[p.to-1] == 0 && !math.IsNaN(row[p.customer]) && !p.Log.Knows(row[p.customer])
 }
 
+// withGuests returns a copy of a purchase log's schema in which the customer may be missing.
+func withGuests(s *schemas.Schema) *schemas.Schema {
+	lenient := *s
+	lenient.Columns = slices.Clone(s.Columns)
+	lenient.Columns[schemas.ColumnIndex(s, schemas.PurchaseHistory(s).By)].Required = false
+	return &lenient
+}
+
 // basketRanker implements predictor.Ranker for the rows of one request.
 type basketRanker struct {
 	*histories

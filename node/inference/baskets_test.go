@@ -437,3 +437,26 @@ func TestRowLimitKeepsTheNewestPurchases(t *testing.T) {
 		t.Errorf("the index has %d rows, want the 10 with the latest times", l.Len())
 	}
 }
+
+func TestEmptyCustomerIsAGuest(t *testing.T) {
+	s := newBasketShop(t)
+	const guest = "customer=&history=i4&line=new"
+	if got, want := s.ranking(guest, ""), s.ranking("history=i4", ""); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	null := strings.Replace(offerRequest(guest, ""), `[""]`, "[null]", 1)
+	if w := ask(s.handler(), "POST", inferPath, null, nil); w.Code != 200 {
+		t.Errorf("null: %d %s", w.Code, w.Body)
+	}
+	s.send("900,NA,2026-03-11 10:00,i8,1\n901,NA,2026-03-11 10:00,i9,1\n")
+	s.wantBest("customer=NA", "", "i8", "i9")
+}
+
+func TestCommasInAHistoryGetAHint(t *testing.T) {
+	s := newBasketShop(t)
+	for history, want := range map[string]bool{"i4,i5": true, "i4 tea": false, `["a,b"]`: false} {
+		if got := s.offer("history="+history, "").warnings; strings.Contains(got, "JSON array") != want {
+			t.Errorf("%s: %s", history, got)
+		}
+	}
+}

@@ -340,7 +340,11 @@ func readRows(
 			return nil, err
 		}
 	}
-	return in.format.apply(s).ReadInputs(n, func(yield func(string, *schemas.Values) bool) {
+	s = in.format.apply(s)
+	if in.itemList != "" {
+		s = withGuests(s)
+	}
+	return s.ReadInputs(n, func(yield func(string, *schemas.Values) bool) {
 		for i := range columns {
 			name, values := in.tensors[i].Name, &columns[i]
 			if name == in.itemList {

@@ -3,6 +3,7 @@ package inference
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
@@ -36,6 +37,10 @@ func (r *release) readItemLists(
 		if len(others) > 0 {
 			lists[i].raw = raw
 			why := "the release does not know which items go with " + schemas.Quoted(others[0])
+			if text, ok := raw.(string); ok && !strings.HasPrefix(text, "[") &&
+				strings.ContainsAny(strings.Join(others, ""), ",，") {
+				why += ` (commas do not separate items; send a JSON array such as ["a","b"])`
+			}
 			if r.predictor.UnseenHandler(w) == nil {
 				return nil, fmt.Errorf("row %d: input %s: %s", i+1, in.itemList, why)
 			}

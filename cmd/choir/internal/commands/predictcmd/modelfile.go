@@ -43,7 +43,8 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 		}
 	}
 	var label itemLabel
-	if history := schemas.PurchaseHistory(schema); history != nil {
+	history := schemas.PurchaseHistory(schema)
+	if history != nil {
 		label = itemLabel{history.Of, history.Name}
 	}
 	inputs, err := parseInputs(known, append(schema.Ignore, schema.Label), c.Values)
@@ -54,6 +55,9 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 	values := map[string]any{}
 	for _, in := range inputs {
 		values[in.Name] = in.Data[0]
+	}
+	if schema.Baskets && values[history.By] == "" {
+		delete(values, history.By) // a guest
 	}
 	got, err := release.Predict(values, predict.Options{Items: c.Items, Reasons: c.Reasons,
 		Filter: &predict.Filter{Exclude: c.Exclude, Candidates: c.Candidates}})

@@ -207,7 +207,14 @@ const maxLabelsShown = 3
 // print prints the outputs for one row. For class probabilities it prints only the highest few,
 // each with its label.
 func (p *prediction) print(w io.Writer, labels []string) {
+	padding := -1 // where the empty names start, if too few items were eligible
 	for _, o := range p.Outputs {
+		if o.Name == "items" {
+			padding = slices.Index(o.Data, "")
+		}
+		if o.Name == "scores" && padding >= 0 {
+			o.Data = o.Data[:min(padding, len(o.Data))]
+		}
 		if len(labels) == 0 || len(o.Data) != len(labels) || o.Name != "probabilities" {
 			fmt.Fprintf(w, "%s %s\n", o.Name, cmp.Or(o.text(), "(none)"))
 			continue
