@@ -89,7 +89,8 @@ func purchases(part string, from int) string {
 }
 
 // BenchmarkLatencyOfShop measures the latency at 500 requests a second, for a tabular model and for
-// recommending ten of 3,659 items. The node looks up the customer's history.
+// recommending ten of 3,659 items with the basket recommender and a sequence model. The node looks
+// up the customer's history.
 func BenchmarkLatencyOfShop(b *testing.B) {
 	s, url, body := served(b)
 	vegeta(b, url, body, 500, loadTime)().report(b, "table-p99-ms")
@@ -109,14 +110,19 @@ func BenchmarkLatencyOfShop(b *testing.B) {
 	write(b, s.path("shop1.yaml"),
 		fmt.Sprintf("name: shop1\ndir: shop1\nhttp: 127.0.0.1:%s\nhealth: 127.0.0.1:%s\n",
 			port, freeport.Port(b)))
-	write(b, s.path("next.yaml"), "name: next\nschema: purchases.json\nrecommend: both\nrounds: 2\n"+
-		"minimum_cohort: 1\nlocal: {batch: 256, negatives: 256}\n")
 	s.enrol("shop1")
 	s.choir("data", "import", "--config", "shop1.yaml", "--schema", "purchases.json", "purchases.csv")
-	s.choir("job", "submit", "next.yaml")
-	s.ended("next", tier.Timeout)
-	s.choir("predict", "--config", "shop1.yaml", "next", "customer=1")
-	url = "http://127.0.0.1:" + port + "/v2/models/next/infer"
-	body = `{"inputs":[{"name":"customer","datatype":"INT64","shape":[1],"data":[1]}]}`
-	vegeta(b, url, body, 500, loadTime)().report(b, "items-p99-ms")
+	for _, job := range []struct{ name, settings string }{
+		{"baskets", "recommend: baskets"},
+		{"items", "recommend: both\nrounds: 2\nlocal: {batch: 256, negatives: 256}"},
+	} {
+		write(b, s.path("next.yaml"), fmt.Sprintf(
+			"name: %s\nschema: purchases.json\nminimum_cohort: 1\n%s\n", job.name, job.settings))
+		s.choir("job", "submit", "next.yaml")
+		s.ended(job.name, tier.Timeout)
+		s.serves("shop1", job.name, 1)
+		url = "http://127.0.0.1:" + port + "/v2/models/" + job.name + "/infer"
+		body = `{"inputs":[{"name":"customer","datatype":"INT64","shape":[1],"data":[1]}]}`
+		vegeta(b, url, body, 500, loadTime)().report(b, job.name+"-p99-ms")
+	}
 }

@@ -305,7 +305,8 @@ func (d *drafter) listSharedItems(p *profile) error {
 	p.column = schemas.Column{Name: p.name, Kind: schemas.Category, Required: true, Categories: shared}
 	p.personal, p.ignored, p.note = "", "", ""
 	d.warn(p, fmt.Sprintf("the schema lists only %d of %d items, because an item with a single buyer "+
-		"may identify that person; export more orders to list more", len(shared), len(p.words)))
+		"may identify that person; choir try skips the rows of the others; export more orders to list "+
+		"more", len(shared), len(p.words)))
 	return nil
 }
 
