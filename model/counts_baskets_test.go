@@ -13,7 +13,10 @@ func TestBasketModelExportsToONNX(t *testing.T) {
 	rng, n := rand.New(rand.NewPCG(1, 0)), recommender(t, RecommendBaskets)
 	params, sum := n.Initial(1), make([]int32, n.Pairs())
 	for i := range sum {
-		sum[i] = 3 + rng.Int32N(2000)
+		sum[i] = 3 + 600*rng.Int32N(2)
+	}
+	for i := range n.Outputs() { // the diagonal of the triangle of pairs
+		sum[2*n.Outputs()+i*(i+3)/2] = 1000
 	}
 	SetCounts(n, params, sum)
 	SetCounts(n, params, sum)
