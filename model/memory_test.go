@@ -11,6 +11,8 @@ import (
 
 func liveBytes() int64 {
 	var m runtime.MemStats
+	// A sync.Pool keeps the predictors of earlier tests alive through one collection.
+	runtime.GC()
 	runtime.GC()
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
