@@ -139,13 +139,16 @@ func (t *trial) makeFeatures() error {
 	if err == nil && view != nil {
 		t.data, err = t.data.WithInputsByBatch(view.Inputs())
 	}
+	if err != nil {
+		return err
+	}
 	if s := t.data.Schema; s != nil && s.Baskets && t.exp.Own.Data == nil {
 		t.result.Notes = append(t.result.Notes, sequenceNote)
 	}
 	if note := jobspec.UnusedColumnsNote(view); note != "" {
 		t.result.Notes = append(t.result.Notes, note)
 	}
-	return err
+	return nil
 }
 
 // settings returns the algorithm's settings, with the loss function chosen to suit the data.

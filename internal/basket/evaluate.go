@@ -43,12 +43,21 @@ func (r *Recommender) Validate() (outcomes []Outcome) {
 }
 
 // Test evaluates the current weights on the baskets that consist of Test rows, oldest first. If
-// there are more than `limit`, it takes an evenly spaced sample. It skips baskets from the training
-// period, such as those of an old export that was imported late.
-func (r *Recommender) Test(limit int) (outcomes []Outcome) {
-	trainedUntil := r.Log.holdout().time
+// there are more than `limit`, it takes an evenly spaced sample.
+func (r *Recommender) Test(limit int) []Outcome { return r.testSince(math.Inf(-1), limit) }
+
+// TestRecent is like Test, but skips baskets from the training period, such as those of an old
+// export that was imported late.
+func (r *Recommender) TestRecent(limit int) []Outcome {
+	if since := r.Log.holdout().time; !math.IsInf(since, 1) {
+		return r.testSince(since, limit)
+	}
+	return r.Test(limit)
+}
+
+func (r *Recommender) testSince(time float64, limit int) (outcomes []Outcome) {
 	baskets := selection{func(_ float64, b basket) bool {
-		return b.use == Test && (b.time() >= trainedUntil || math.IsInf(trainedUntil, 1))
+		return b.use == Test && b.time() >= time
 	}, limit}
 	r.replay(baskets, func(customer float64, t *target) {
 		outcomes = append(outcomes, r.measure(customer, t, r.choice))

@@ -65,9 +65,12 @@ func TestEvaluationEqualsEarlierPrediction(t *testing.T) {
 	r := NewRecommender(Fit(before), after, allowAll)
 	r.Tune()
 	want := (1/math.Log2(3) + 1/math.Log2(8)) / (1 + 1/math.Log2(3) + .5)
-	got := r.Test(100)
+	got := r.TestRecent(100)
 	if len(got) != 51 || math.Abs(got[0].Served-want) > 1e-5 || got[0].Short || !got[1].Short {
 		t.Errorf("%d outcomes begin with %+v, want NDCG %v", len(got), got[:2], want)
+	}
+	if n := len(r.Test(100)); n != 52 {
+		t.Errorf("Test evaluates %d baskets, want 52 with the old one", n)
 	}
 	if n := len(r.Test(20)); n != 20 {
 		t.Errorf("a sample has %d baskets, want 20", n)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/job"
+	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
@@ -51,6 +52,7 @@ func TestRecurringBasketJob(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) {
+				s.lines[far].Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 300 * time.Millisecond})
 				s.importBaskets(80, 3, 9000)
 				s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(s.cfg.Schema, protect,
 					func(d *job.Description) { d.Recommend, d.Protocol = model.RecommendBaskets, 5 })})

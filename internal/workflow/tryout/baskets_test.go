@@ -143,3 +143,13 @@ func TestUnusablePurchaseLogs(t *testing.T) {
 		t.Errorf("an interrupted run returns %v", err)
 	}
 }
+
+func TestReusedReceiptNumbersAreSeparateBaskets(t *testing.T) {
+	var rows []string
+	for i := range 1000 {
+		rows = append(rows, fmt.Sprintf("s,o1,c%d,2026-0%d-01,%d,1", i%200, 1+i/200, 1+i%170))
+	}
+	if r := run(t, basketConfig(t, rows)); r.Rows.Test != 200 || r.Slices[0].Baskets != 200 {
+		t.Errorf("want the last month's 200 baskets: %s", jsonOf(t, r))
+	}
+}

@@ -78,7 +78,8 @@ func (p *purchaseLog) readOrders(c Config, file File) (orders []*record, err err
 			return nil
 		}
 		if group >= 0 && !math.IsNaN(row[group]) {
-			key.id, key.time = row[group], math.Inf(1)
+			// Receipt numbers may be reused. The log joins the parts of an order that spans midnight.
+			key.id, key.time = row[group], float64(schemas.StoredTime(row[when]).Unix()/(24*3600))
 		}
 		if nodeKeys != nil {
 			if node = nodeKeys[line]; node == "" {

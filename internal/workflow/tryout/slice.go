@@ -96,9 +96,9 @@ func (s *Slice) compare(t *basketTrial, level float64) {
 	served, alone := slices.Concat(t.served...), slices.Concat(t.alone...)
 	s.Baskets, s.Federated, s.Local = len(s.of(served)), s.ndcg(served), s.ndcg(alone)
 	s.Shared, s.Pooled = s.ndcg(slices.Concat(t.shared...)), s.ndcg(t.central)
-	s.Baseline, s.baseline = popularity, serving(func(o basket.Outcome) float64 { return o.Popular })
+	s.Baseline, s.baseline = popularity, servingPopular
 	s.Popularity = s.ndcg(s.baseline(alone))
-	ownItems := serving(func(o basket.Outcome) float64 { return o.BuyAgain })
+	ownItems := servingBuyAgain
 	if s.Name != newItems {
 		s.BuyAgain = s.ndcg(ownItems(alone))
 	}
@@ -115,15 +115,14 @@ func (s *Slice) compare(t *basketTrial, level float64) {
 	s.useful = s.beatsBaseline() || s.gain(alone, baseline, level).clearlyAbove()
 }
 
-// serving returns a function that gives the outcomes if a baseline were served instead of a model.
-func serving(baseline func(basket.Outcome) float64) func([]basket.Outcome) []basket.Outcome {
-	return func(outcomes []basket.Outcome) (changed []basket.Outcome) {
-		for _, o := range outcomes {
-			o.Served, o.ServedNew = baseline(o), o.PopularNew
-			changed = append(changed, o)
-		}
-		return changed
-	}
+func servingPopular(outcomes []basket.Outcome) []basket.Outcome {
+	popular, _ := basket.Baselines(outcomes)
+	return popular
+}
+
+func servingBuyAgain(outcomes []basket.Outcome) []basket.Outcome {
+	_, again := basket.Baselines(outcomes)
+	return again
 }
 
 // of returns the outcomes of the slice's baskets, with the slice's score as Served.

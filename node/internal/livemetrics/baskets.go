@@ -56,7 +56,7 @@ func (g *scorer) measureBaskets(
 	}
 	served := g.evaluator.Recommender(g.release, log, g.evaluator.Basis(g.release.Name))
 	served.Tune()
-	sum := basket.Sum(served.Test(maxBaskets))
+	sum := basket.Sum(served.TestRecent(maxBaskets))
 	p.Baskets = basketTotals{Count: sum.Examples, Hits: sum.Correct}
 	copy(p.Baskets.Sums[:], sum.Sums)
 	if m := p.Baskets.metrics(); m != nil {
