@@ -63,6 +63,10 @@ func TestHealthAndMetrics(t *testing.T) {
 	}
 	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 	n.server.Swap(nodetest.Model(t, "toy", 1), 1, [32]byte{})
+	// Once the node runs, only its own loop may use the worker.
+	task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
+	task.Job.MinimumExamples = 6
+	n.worker.Do(t.Context(), task, nil)
 	running(t, n)
 	base := "http://" + n.health.listener.Addr().String()
 	if code, body := get(t, base+"/healthz"); code != 200 {
@@ -72,9 +76,6 @@ func TestHealthAndMetrics(t *testing.T) {
 	if code, body := get(t, base+"/readyz"); code != 200 {
 		t.Errorf("readyz: %d %s", code, body)
 	}
-	task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
-	task.Job.MinimumExamples = 6
-	n.worker.Do(t.Context(), task, nil)
 	predict(t, n)
 	_, body := get(t, base+"/metrics")
 	for _, line := range []string{
