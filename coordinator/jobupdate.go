@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"bytes"
 	"context"
 
 	"choir.example/coordinator/internal/rounds"
@@ -50,7 +51,7 @@ func (c *Coordinator) update(
 	}
 	inheritDefaults(req, j.MustSpec())
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli(),
-		Backtest: c.backtestOf(req)}
+		Backtest: c.backtestOf(req), TableSettings: c.tableSettingsOf(req)}
 	if err := c.rounds.PrepareUpdate(ctx, j, cmd, req); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
 	}
@@ -59,7 +60,8 @@ func (c *Coordinator) update(
 	}
 	done := func(s *state.State) bool {
 		j := s.Jobs[name]
-		return j != nil && (j.HasUpdate(cmd) || j.Update == nil && j.HasSettings(cmd))
+		return j != nil && (j.HasUpdate(cmd) || j.Update == nil && j.HasSettings(cmd)) &&
+			(len(cmd.TableSettings) == 0 || bytes.Equal(j.TableSettings, cmd.TableSettings))
 	}
 	repeated := done(s)
 	var err error
@@ -135,10 +137,11 @@ func (c *Coordinator) describeCommitted(
 func (c *Coordinator) addUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
-	out.Spec = j.MustSpec()
+	out.Spec, out.TableSettings = j.MustSpec(), j.TableSettings
 	if j.Update == nil {
 		return
 	}
+	out.PendingSpec = j.Update.MustSpec()
 	var err error
 	if out.Update, err = c.rounds.DescribeUpdate(ctx, s, j); err != nil {
 		out.Notes = append(out.Notes, "the job has a pending update: "+err.Error())

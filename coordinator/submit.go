@@ -59,7 +59,7 @@ func (c *Coordinator) submit(
 		req.Spec.LongestMs = uint64(rounds.MaxAttemptDuration.Milliseconds())
 	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli(),
-		Backtest: c.backtestOf(req)}
+		Backtest: c.backtestOf(req), TableSettings: c.tableSettingsOf(req)}
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}

@@ -14,7 +14,7 @@ var jobOnlyKeys = []string{
 	"schema", "public", "read", "goal", "minimum_cohort", "over_selection_percent", "seed",
 	// These control how coordinators run rounds.
 	"weight_cap", "minimum_examples", "where", "duration", "wait", "max_attempts", "budget_rounds",
-	"protocol", "present_percent", "seen", "keep_models", "purpose",
+	"protocol", "present_percent", "seen", "keep_models", "purpose", "parties",
 	// An experiment trains only once, from scratch.
 	"every", "window", "start",
 	// An experiment publishes no release.

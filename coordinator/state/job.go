@@ -114,6 +114,8 @@ type Job struct {
 
 	// Backtest is a metric on later rows from the job file. It is for information only.
 	Backtest baseline.Backtest `json:",omitzero"`
+	// TableSettings holds encoded tablespec.Settings. It is empty in a job from an older client.
+	TableSettings []byte `json:",omitempty"`
 
 	// Shadow is a rounded copy of Model. Nodes train from this copy, because they can update it by
 	// downloading small patches.

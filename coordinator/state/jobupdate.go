@@ -134,6 +134,9 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 			"the job's terms; wait for it to take effect, or ask an officer to run choir job approve "+
 			"%[1]s --without-update", j.Name, ErrState)
 	}
+	if len(c.TableSettings) > 0 {
+		j.TableSettings = c.TableSettings
+	}
 	if j.HasSettings(c) {
 		if j.Update != nil {
 			t.record(&audit.UpdateSettled{Job: j.Name, Withdrawn: true, Spec: sha256.Sum256(j.Spec)})

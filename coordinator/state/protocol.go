@@ -284,6 +284,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.BaselineMetrics.loss":        protocol.BaselineMetrics,
 	"choir.v1.BaselineMetrics.groups":      protocol.BaselineMetrics,
 	"choir.v1.BaselineMetrics.rare_groups": protocol.BaselineMetrics,
+	"choir.v1.JobSpec.parties":             protocol.Parties,
+	"choir.v1.SubmitJob.table_settings":    protocol.TableSettings,
 	"choir.v1.SubmitJob.backtest":          protocol.BaselineMetrics,
 	"choir.v1.Backtest.metric":             protocol.BaselineMetrics,
 	"choir.v1.Backtest.value":              protocol.BaselineMetrics,

@@ -63,7 +63,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
 		PrivateOnly: protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(c.Spec), parsed: parsed,
-		Backtest: baseline.BacktestOf(c.Backtest),
+		Backtest: baseline.BacktestOf(c.Backtest), TableSettings: c.TableSettings,
 	}
 	t.indexJob(t.Jobs[c.Spec.Name], scopeOf(c, d))
 	if d.Query {

@@ -43,6 +43,8 @@ type Description struct {
 	// secure aggregation, the default and lowest allowed value is the sum of the hide_among and
 	// colluders settings
 	MinimumCohort uint32 `yaml:"minimum_cohort"`
+	// the job's first round waits until this many nodes can participate
+	Parties uint32 `yaml:"parties"`
 	// minimum number of training examples; a node with fewer declines the job
 	MinimumExamples int64 `yaml:"minimum_examples"`
 	// number of updates that a round waits for; 0 means one from every eligible node

@@ -34,6 +34,7 @@ func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 		same(&d.Rounds, &s.Rounds),
 		same(&d.WeightCap, &s.WeightCap),
 		same(&d.MinimumCohort, &s.MinimumCohort),
+		same(&d.Parties, &s.Parties),
 		same(&d.MinimumExamples, &s.MinimumExamples),
 		same(&d.Goal, &s.Goal),
 		same(&d.OverSelection, &s.OverSelectionPercent),

@@ -194,6 +194,15 @@ const (
 
 // Features of version 5.
 const (
+	// Jobs
+	//
+	// TableSettings stores, with a job, the parts of its table's schema that the job's schema omits.
+	TableSettings Feature = V5
+	// ValueProposals lets nodes propose new categories and items for the schema of a plain job.
+	ValueProposals Feature = V5
+	// Parties makes a job's first round wait for a given number of nodes.
+	Parties Feature = V5
+
 	// Models and training
 	//
 	// OrderExports adds derived columns, groups of rows and the label delay to schemas.

@@ -7,18 +7,19 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// WithoutGrowth returns a copy of s without Schema.Grow, Schema.FoldWidth and column aliases.
+// WithoutGrowth returns a copy of s without Grow, FoldWidth, TestSplit, Shareable and aliases.
 // These settings apply only to tables and imports, and older versions of choir cannot parse them.
 // If s uses none of them, the result is s itself.
 func WithoutGrowth(s *Schema) *Schema {
-	aliased := func(c Column) bool { return c.Aliases != nil }
-	if !s.Grow && !s.FoldWidth && !slices.ContainsFunc(s.Columns, aliased) {
+	tableOnly := func(c Column) bool { return c.Aliases != nil || c.Shareable }
+	if !s.Grow && !s.FoldWidth && !s.TestSplit && !slices.ContainsFunc(s.Columns, tableOnly) {
 		return s
 	}
 	out := *s
-	out.Grow, out.FoldWidth, out.Columns = false, false, slices.Clone(s.Columns)
+	out.Grow, out.FoldWidth, out.TestSplit = false, false, false
+	out.Columns = slices.Clone(s.Columns)
 	for i := range out.Columns {
-		out.Columns[i].Aliases = nil
+		out.Columns[i].Aliases, out.Columns[i].Shareable = nil, false
 	}
 	return &out
 }

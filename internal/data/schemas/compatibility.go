@@ -93,10 +93,10 @@ func (c *Column) same(other *Column) bool {
 }
 
 // essence returns the column without its categories and without the settings that only affect how
-// files are read or how rows are split.
+// files are read, how rows are split, or which values may be proposed.
 func essence(c Column) Column {
 	c.Categories, c.Aliases, c.Zone = nil, nil, ""
-	c.Group, c.Inherit = false, false
+	c.Group, c.Inherit, c.Shareable = false, false, false
 	if c.Cancelled { // each shop may have its own words for a cancellation
 		c.OneOf, c.Filled = nil, false
 	}

@@ -150,6 +150,9 @@ type Column struct {
 	// Cancelled marks a boolean column of a purchase log. A row in which it is true is not a
 	// purchase. The column is not a feature.
 	Cancelled bool `json:"cancelled,omitempty"`
+	// Shareable lets a node propose frequent new values of this list for a plain job's schema, and
+	// lets coordinators append to the list. It is not part of a job's schema.
+	Shareable bool `json:"shareable,omitempty"`
 }
 
 // Schema describes the rows of one data set.
@@ -175,6 +178,9 @@ type Schema struct {
 	// Baskets marks a purchase log in which the rows of one group, or of one customer and time, have
 	// no order. Jobs then train the basket recommender by default.
 	Baskets bool `json:"baskets,omitempty"`
+	// TestSplit makes imports reserve some rows for choir node compare. No job reads those rows. It
+	// is not part of a job's schema.
+	TestSplit bool `json:"testSplit,omitempty"`
 
 	view  view   // set by WithInputs
 	files *files // set by WithoutKeys
@@ -276,6 +282,9 @@ func Readable(text string) bool {
 func (c *Column) validate() error {
 	if err := c.checkFields(); err != nil {
 		return err
+	}
+	if c.Shareable && (len(c.Categories) == 0 || c.Part != "" || c.isIdentifier()) {
+		return errors.New("only a list of categories or items can be shareable")
 	}
 	switch c.Kind {
 	case Numeric:

@@ -3951,7 +3951,8 @@ type JobSpec struct {
 	Query []byte `protobuf:"bytes,130,opt,name=query,proto3" json:"query,omitempty"`
 	// If true, the quality gates also check a variant's cross entropy and how far its predictions are
 	// from those of float32.
-	GateAnswers   bool `protobuf:"varint,140,opt,name=gate_answers,json=gateAnswers,proto3" json:"gate_answers,omitempty"`
+	GateAnswers   bool   `protobuf:"varint,140,opt,name=gate_answers,json=gateAnswers,proto3" json:"gate_answers,omitempty"`
+	Parties       uint32 `protobuf:"varint,200,opt,name=parties,proto3" json:"parties,omitempty"` // the job's first round waits until this many nodes can participate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4404,6 +4405,13 @@ func (x *JobSpec) GetGateAnswers() bool {
 		return x.GateAnswers
 	}
 	return false
+}
+
+func (x *JobSpec) GetParties() uint32 {
+	if x != nil {
+		return x.Parties
+	}
+	return 0
 }
 
 // Examples describes training data that consists of tensors rather than rows of a schema.
@@ -9575,7 +9583,10 @@ type SubmitJobRequest struct {
 	Narrow bool `protobuf:"varint,82,opt,name=narrow,proto3" json:"narrow,omitempty"`
 	// Shown with the job's releases. It is not part of the specification or the job terms, and is
 	// dropped for a masked or private job.
-	Backtest      *Backtest `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"`
+	Backtest *Backtest `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"`
+	// The parts of the table's schema that the job's schema omits, such as the key, as JSON. They are
+	// dropped before protocol 5. In a job update, an empty value keeps the stored settings.
+	TableSettings []byte `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9662,6 +9673,13 @@ func (x *SubmitJobRequest) GetNarrow() bool {
 func (x *SubmitJobRequest) GetBacktest() *Backtest {
 	if x != nil {
 		return x.Backtest
+	}
+	return nil
+}
+
+func (x *SubmitJobRequest) GetTableSettings() []byte {
+	if x != nil {
+		return x.TableSettings
 	}
 	return nil
 }
@@ -9984,6 +10002,8 @@ type JobStatus struct {
 	UpdatePending   bool              `protobuf:"varint,85,opt,name=update_pending,json=updatePending,proto3" json:"update_pending,omitempty"`       // true if a job update takes effect with the next run
 	ReleaseRecalled bool              `protobuf:"varint,86,opt,name=release_recalled,json=releaseRecalled,proto3" json:"release_recalled,omitempty"` // true if the job's release has been recalled
 	Spec            *JobSpec          `protobuf:"bytes,90,opt,name=spec,proto3" json:"spec,omitempty"`                                               // set only by GetJob, for a recurring job
+	TableSettings   []byte            `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"`       // set only by GetJob; see SubmitJobRequest.table_settings
+	PendingSpec     *JobSpec          `protobuf:"bytes,201,opt,name=pending_spec,json=pendingSpec,proto3" json:"pending_spec,omitempty"`             // set only by GetJob; the specification in the pending job update
 	Update          *JobUpdate        `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                           // the pending job update; set only by GetJob, for a recurring job
 	Personalise     bool              `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                               // see JobSpec.personalise; not set in a list of jobs
 	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"` // set only by GetJob, and only for operators
@@ -10259,6 +10279,20 @@ func (x *JobStatus) GetReleaseRecalled() bool {
 func (x *JobStatus) GetSpec() *JobSpec {
 	if x != nil {
 		return x.Spec
+	}
+	return nil
+}
+
+func (x *JobStatus) GetTableSettings() []byte {
+	if x != nil {
+		return x.TableSettings
+	}
+	return nil
+}
+
+func (x *JobStatus) GetPendingSpec() *JobSpec {
+	if x != nil {
+		return x.PendingSpec
 	}
 	return nil
 }
@@ -13648,9 +13682,10 @@ type SubmitJob struct {
 	Update bool `protobuf:"varint,80,opt,name=update,proto3" json:"update,omitempty"`
 	// True if the terms of a masked or private job allow statistics to be collected again.
 	Renews        bool      `protobuf:"varint,81,opt,name=renews,proto3" json:"renews,omitempty"`
-	Reshapes      bool      `protobuf:"varint,82,opt,name=reshapes,proto3" json:"reshapes,omitempty"` // with update, true if the job's existing models are incompatible with spec
-	Terms         []byte    `protobuf:"bytes,83,opt,name=terms,proto3" json:"terms,omitempty"`        // with update, the digest of the job terms against which reshapes was computed
-	Backtest      *Backtest `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"` // see SubmitJobRequest.backtest
+	Reshapes      bool      `protobuf:"varint,82,opt,name=reshapes,proto3" json:"reshapes,omitempty"`                                // with update, true if the job's existing models are incompatible with spec
+	Terms         []byte    `protobuf:"bytes,83,opt,name=terms,proto3" json:"terms,omitempty"`                                       // with update, the digest of the job terms against which reshapes was computed
+	Backtest      *Backtest `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"`                                // see SubmitJobRequest.backtest
+	TableSettings []byte    `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"` // see SubmitJobRequest.table_settings
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13758,6 +13793,13 @@ func (x *SubmitJob) GetTerms() []byte {
 func (x *SubmitJob) GetBacktest() *Backtest {
 	if x != nil {
 		return x.Backtest
+	}
+	return nil
+}
+
+func (x *SubmitJob) GetTableSettings() []byte {
+	if x != nil {
+		return x.TableSettings
 	}
 	return nil
 }
@@ -19532,7 +19574,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\arequest\x18\x02 \x01(\v2\x19.choir.v1.ExchangeRequestR\arequest\"\f\n" +
 	"\n" +
-	"RelayReply\"\x88\x0f\n" +
+	"RelayReply\"\xa3\x0f\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -19604,7 +19646,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bimported\x18K \x01(\bR\bimported\x12 \n" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12\x15\n" +
 	"\x05query\x18\x82\x01 \x01(\fR\x05query\x12\"\n" +
-	"\fgate_answers\x18\x8c\x01 \x01(\bR\vgateAnswers\"L\n" +
+	"\fgate_answers\x18\x8c\x01 \x01(\bR\vgateAnswers\x12\x19\n" +
+	"\aparties\x18\xc8\x01 \x01(\rR\aparties\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +
@@ -20000,7 +20043,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb3\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xdb\x02\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -20011,7 +20054,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06update\x18P \x01(\v2\x11.choir.v1.JobSpecR\x06update\x12)\n" +
 	"\x10renew_statistics\x18Q \x01(\bR\x0frenewStatistics\x12\x16\n" +
 	"\x06narrow\x18R \x01(\bR\x06narrow\x12/\n" +
-	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\"m\n" +
+	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x12&\n" +
+	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\"m\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
@@ -20030,7 +20074,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xd0\v\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xaf\f\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -20073,7 +20117,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"failedRuns\x12%\n" +
 	"\x0eupdate_pending\x18U \x01(\bR\rupdatePending\x12)\n" +
 	"\x10release_recalled\x18V \x01(\bR\x0freleaseRecalled\x12%\n" +
-	"\x04spec\x18Z \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12+\n" +
+	"\x04spec\x18Z \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12&\n" +
+	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x125\n" +
+	"\fpending_spec\x18\xc9\x01 \x01(\v2\x11.choir.v1.JobSpecR\vpendingSpec\x12+\n" +
 	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12 \n" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12D\n" +
 	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\x12&\n" +
@@ -20377,7 +20423,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xef\x02\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\x97\x03\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
@@ -20389,7 +20435,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06renews\x18Q \x01(\bR\x06renews\x12\x1a\n" +
 	"\breshapes\x18R \x01(\bR\breshapes\x12\x14\n" +
 	"\x05terms\x18S \x01(\fR\x05terms\x12/\n" +
-	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\"\x8d\x01\n" +
+	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x12&\n" +
+	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\"\x8d\x01\n" +
 	"\x05Reads\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12!\n" +
@@ -21338,271 +21385,272 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	228, // 119: choir.v1.JobStatus.review:type_name -> choir.v1.Review
 	233, // 120: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
 	51,  // 121: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	130, // 122: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	37,  // 123: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	79,  // 124: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	79,  // 125: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	71,  // 126: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	34,  // 127: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	30,  // 128: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 129: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	69,  // 130: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	136, // 131: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	78,  // 132: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 133: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	137, // 134: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	173, // 135: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	140, // 136: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	28,  // 137: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	45,  // 138: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	28,  // 139: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 140: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	153, // 141: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	153, // 142: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	152, // 143: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	151, // 144: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	149, // 145: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	235, // 146: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	37,  // 147: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	75,  // 148: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	34,  // 149: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	33,  // 150: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	30,  // 151: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	31,  // 152: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	34,  // 153: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	34,  // 154: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	26,  // 155: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	163, // 156: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	165, // 157: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	166, // 158: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	167, // 159: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	168, // 160: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	171, // 161: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	177, // 162: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	179, // 163: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	180, // 164: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	181, // 165: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	183, // 166: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	184, // 167: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	185, // 168: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	197, // 169: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	186, // 170: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	187, // 171: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	191, // 172: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	192, // 173: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	193, // 174: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	194, // 175: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	196, // 176: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	198, // 177: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	200, // 178: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	202, // 179: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	209, // 180: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	203, // 181: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	204, // 182: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	162, // 183: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	205, // 184: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	206, // 185: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	207, // 186: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	208, // 187: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	15,  // 188: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	195, // 189: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	172, // 190: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	176, // 191: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	210, // 192: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	211, // 193: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	188, // 194: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	201, // 195: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	159, // 196: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	161, // 197: choir.v1.Command.act:type_name -> choir.v1.Act
-	159, // 198: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	74,  // 199: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	160, // 200: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	164, // 201: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	27,  // 202: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	249, // 203: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	51,  // 204: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	170, // 205: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	225, // 206: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	169, // 207: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	72,  // 208: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	28,  // 209: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 210: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	172, // 211: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	28,  // 212: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	174, // 213: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	173, // 214: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	28,  // 215: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	28,  // 216: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	178, // 217: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	28,  // 218: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	28,  // 219: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	28,  // 220: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	69,  // 221: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	182, // 222: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	175, // 223: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	228, // 224: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	28,  // 225: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	34,  // 226: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	28,  // 227: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	68,  // 228: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	69,  // 229: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	28,  // 230: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	225, // 231: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	227, // 232: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	34,  // 233: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	199, // 234: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	199, // 235: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	216, // 236: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	217, // 237: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	19,  // 238: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	221, // 239: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	218, // 240: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	226, // 241: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	226, // 242: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	229, // 243: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	231, // 244: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	230, // 245: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	230, // 246: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	232, // 247: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	236, // 248: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	237, // 249: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	238, // 250: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	241, // 251: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	244, // 252: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	73,  // 253: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	73,  // 254: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	242, // 255: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	243, // 256: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	71,  // 257: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	73,  // 258: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	73,  // 259: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	16,  // 260: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	18,  // 261: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	24,  // 262: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	19,  // 263: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	29,  // 264: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	54,  // 265: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	57,  // 266: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	61,  // 267: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	64,  // 268: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	47,  // 269: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	80,  // 270: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	82,  // 271: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	85,  // 272: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	87,  // 273: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	94,  // 274: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	96,  // 275: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	98,  // 276: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	101, // 277: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	105, // 278: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	109, // 279: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	111, // 280: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	113, // 281: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	103, // 282: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	115, // 283: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	117, // 284: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	126, // 285: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	128, // 286: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	132, // 287: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	132, // 288: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	64,  // 289: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	61,  // 290: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	138, // 291: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	141, // 292: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	119, // 293: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	121, // 294: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	222, // 295: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	125, // 296: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	124, // 297: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	123, // 298: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	62,  // 299: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	142, // 300: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	144, // 301: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	212, // 302: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	214, // 303: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	219, // 304: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 305: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 306: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 307: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	189, // 308: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	223, // 309: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	21,  // 310: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	13,  // 311: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	40,  // 312: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	146, // 313: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	62,  // 314: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	61,  // 315: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	148, // 316: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	154, // 317: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	156, // 318: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	49,  // 319: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	239, // 320: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	17,  // 321: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	17,  // 322: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	25,  // 323: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	20,  // 324: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	38,  // 325: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	56,  // 326: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	58,  // 327: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	62,  // 328: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	65,  // 329: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	48,  // 330: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	81,  // 331: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	83,  // 332: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	86,  // 333: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	88,  // 334: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	95,  // 335: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	97,  // 336: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	99,  // 337: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	102, // 338: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	106, // 339: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	110, // 340: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	112, // 341: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	114, // 342: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	104, // 343: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	116, // 344: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	118, // 345: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	127, // 346: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	129, // 347: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	133, // 348: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	133, // 349: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	65,  // 350: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	62,  // 351: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	139, // 352: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	62,  // 353: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	120, // 354: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	122, // 355: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	62,  // 356: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	65,  // 357: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	65,  // 358: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	129, // 359: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 360: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	143, // 361: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	145, // 362: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	213, // 363: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	215, // 364: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	220, // 365: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 366: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 367: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 368: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	190, // 369: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	224, // 370: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	22,  // 371: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	14,  // 372: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	41,  // 373: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	147, // 374: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	63,  // 375: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	62,  // 376: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	150, // 377: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	155, // 378: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	157, // 379: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	50,  // 380: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	240, // 381: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	321, // [321:382] is the sub-list for method output_type
-	260, // [260:321] is the sub-list for method input_type
-	260, // [260:260] is the sub-list for extension type_name
-	260, // [260:260] is the sub-list for extension extendee
-	0,   // [0:260] is the sub-list for field type_name
+	51,  // 122: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	130, // 123: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	37,  // 124: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	79,  // 125: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	79,  // 126: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	71,  // 127: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	34,  // 128: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	30,  // 129: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 130: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	69,  // 131: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	136, // 132: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	78,  // 133: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 134: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	137, // 135: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	173, // 136: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	140, // 137: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	28,  // 138: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	45,  // 139: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	28,  // 140: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 141: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	153, // 142: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	153, // 143: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	152, // 144: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	151, // 145: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	149, // 146: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	235, // 147: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	37,  // 148: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	75,  // 149: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	34,  // 150: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	33,  // 151: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	30,  // 152: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	31,  // 153: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	34,  // 154: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	34,  // 155: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	26,  // 156: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	163, // 157: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	165, // 158: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	166, // 159: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	167, // 160: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	168, // 161: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	171, // 162: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	177, // 163: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	179, // 164: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	180, // 165: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	181, // 166: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	183, // 167: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	184, // 168: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	185, // 169: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	197, // 170: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	186, // 171: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	187, // 172: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	191, // 173: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	192, // 174: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	193, // 175: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	194, // 176: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	196, // 177: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	198, // 178: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	200, // 179: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	202, // 180: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	209, // 181: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	203, // 182: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	204, // 183: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	162, // 184: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	205, // 185: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	206, // 186: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	207, // 187: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	208, // 188: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	15,  // 189: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	195, // 190: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	172, // 191: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	176, // 192: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	210, // 193: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	211, // 194: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	188, // 195: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	201, // 196: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	159, // 197: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	161, // 198: choir.v1.Command.act:type_name -> choir.v1.Act
+	159, // 199: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	74,  // 200: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	160, // 201: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	164, // 202: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	27,  // 203: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	249, // 204: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	51,  // 205: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	170, // 206: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	225, // 207: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	169, // 208: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	72,  // 209: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	28,  // 210: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 211: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	172, // 212: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	28,  // 213: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	174, // 214: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	173, // 215: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	28,  // 216: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	28,  // 217: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	178, // 218: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	28,  // 219: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	28,  // 220: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	28,  // 221: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	69,  // 222: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	182, // 223: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	175, // 224: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	228, // 225: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	28,  // 226: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	34,  // 227: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	28,  // 228: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	68,  // 229: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	69,  // 230: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	28,  // 231: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	225, // 232: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	227, // 233: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	34,  // 234: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	199, // 235: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	199, // 236: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	216, // 237: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	217, // 238: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	19,  // 239: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	221, // 240: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	218, // 241: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	226, // 242: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	226, // 243: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	229, // 244: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	231, // 245: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	230, // 246: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	230, // 247: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	232, // 248: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	236, // 249: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	237, // 250: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	238, // 251: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	241, // 252: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	244, // 253: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	73,  // 254: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	73,  // 255: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	242, // 256: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	243, // 257: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	71,  // 258: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	73,  // 259: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	73,  // 260: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	16,  // 261: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	18,  // 262: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	24,  // 263: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	19,  // 264: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	29,  // 265: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	54,  // 266: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	57,  // 267: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	61,  // 268: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	64,  // 269: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	47,  // 270: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	80,  // 271: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	82,  // 272: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	85,  // 273: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	87,  // 274: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	94,  // 275: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	96,  // 276: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	98,  // 277: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	101, // 278: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	105, // 279: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	109, // 280: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	111, // 281: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	113, // 282: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	103, // 283: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	115, // 284: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	117, // 285: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	126, // 286: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	128, // 287: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	132, // 288: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	132, // 289: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	64,  // 290: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	61,  // 291: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	138, // 292: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	141, // 293: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	119, // 294: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	121, // 295: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	222, // 296: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	125, // 297: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	124, // 298: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	123, // 299: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	62,  // 300: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	142, // 301: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	144, // 302: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	212, // 303: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	214, // 304: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	219, // 305: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 306: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 307: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 308: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	189, // 309: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	223, // 310: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	21,  // 311: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	13,  // 312: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	40,  // 313: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	146, // 314: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	62,  // 315: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	61,  // 316: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	148, // 317: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	154, // 318: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	156, // 319: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	49,  // 320: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	239, // 321: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	17,  // 322: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	17,  // 323: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	25,  // 324: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	20,  // 325: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	38,  // 326: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	56,  // 327: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	58,  // 328: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	62,  // 329: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	65,  // 330: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	48,  // 331: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	81,  // 332: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	83,  // 333: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	86,  // 334: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	88,  // 335: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	95,  // 336: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	97,  // 337: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	99,  // 338: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	102, // 339: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	106, // 340: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	110, // 341: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	112, // 342: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	114, // 343: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	104, // 344: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	116, // 345: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	118, // 346: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	127, // 347: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	129, // 348: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	133, // 349: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	133, // 350: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	65,  // 351: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	62,  // 352: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	139, // 353: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	62,  // 354: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	120, // 355: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	122, // 356: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	62,  // 357: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	65,  // 358: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	65,  // 359: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	129, // 360: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 361: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	143, // 362: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	145, // 363: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	213, // 364: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	215, // 365: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	220, // 366: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 367: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 368: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 369: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	190, // 370: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	224, // 371: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	22,  // 372: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	14,  // 373: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	41,  // 374: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	147, // 375: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	63,  // 376: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	62,  // 377: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	150, // 378: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	155, // 379: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	157, // 380: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	50,  // 381: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	240, // 382: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	322, // [322:383] is the sub-list for method output_type
+	261, // [261:322] is the sub-list for method input_type
+	261, // [261:261] is the sub-list for extension type_name
+	261, // [261:261] is the sub-list for extension extendee
+	0,   // [0:261] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }

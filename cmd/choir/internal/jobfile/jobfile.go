@@ -23,6 +23,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/tablespec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
@@ -158,9 +159,11 @@ func newSubmission(
 	s := &Submission{SubmitJobRequest: &choirv1.SubmitJobRequest{FitDuration: j.Duration == nil},
 		SchemaFile: yamlfile.Beside(path, j.Schema), source: from}
 	if j.Schema != "" {
-		if s.schema, err = rowsfile.ReadSchema(s.SchemaFile); err != nil {
+		table, err := rowsfile.ReadTableSchema(s.SchemaFile)
+		if err != nil {
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
 		}
+		s.schema, s.TableSettings = table.WithoutKeys(), tablespec.Of(table).Encode()
 		s.schema, s.Encoders, err = encoderloader.Resolve(ctx, &cli.Terminal{Err: stderr}, s.schema,
 			filepath.Dir(s.SchemaFile))
 		if err != nil {

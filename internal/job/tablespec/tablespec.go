@@ -1,0 +1,80 @@
+// Package tablespec holds the parts of a table's schema that a job's schema omits, such as the key.
+// Coordinators store them with the job, so that any operator can rebuild the table's schema.
+package tablespec
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// MaxBytes limits the encoded settings, which are part of a Raft log entry.
+const MaxBytes = 16 << 10
+
+// Settings is what schemas.Schema.WithoutKeys removes. It contains no values from rows.
+type Settings struct {
+	Grow      bool `json:"grow,omitempty"`
+	FoldWidth bool `json:"foldWidth,omitempty"`
+	TestSplit bool `json:"testSplit,omitempty"`
+	// Omitted holds the key columns that the job's schema lacks entirely.
+	Omitted []schemas.Column `json:"omitted,omitempty"`
+	// Key, Shareable and Aliases describe the other columns, by name.
+	Key       []string            `json:"key,omitempty"`
+	Shareable []string            `json:"shareable,omitempty"`
+	Aliases   map[string][]string `json:"aliases,omitempty"`
+}
+
+// Of returns the settings of a table's schema.
+func Of(table *schemas.Schema) Settings {
+	s := Settings{Grow: table.Grow, FoldWidth: table.FoldWidth, TestSplit: table.TestSplit,
+		Aliases: map[string][]string{}}
+	for _, c := range table.Columns {
+		if c.Kind == schemas.Key && !c.Group {
+			s.Omitted = append(s.Omitted, c)
+			continue
+		}
+		if c.Key {
+			s.Key = append(s.Key, c.Name)
+		}
+		if c.Shareable {
+			s.Shareable = append(s.Shareable, c.Name)
+		}
+		if len(c.Aliases) > 0 {
+			s.Aliases[c.Name] = c.Aliases
+		}
+	}
+	return s
+}
+
+// Encode returns the settings as JSON.
+func (s Settings) Encode() []byte {
+	b, _ := json.Marshal(s) // cannot fail: a valid schema has only finite numbers
+	return b
+}
+
+// Parse decodes the result of Encode. Empty input, as in a job from an older client, gives zero
+// settings.
+func Parse(b []byte) (s Settings, err error) {
+	if len(b) == 0 {
+		return s, nil
+	}
+	if err := json.Unmarshal(b, &s); err != nil {
+		return Settings{}, fmt.Errorf("parse table settings: %w", err)
+	}
+	return s, nil
+}
+
+// Table returns the schema of a table that has these settings and the columns of a job's schema.
+func (s Settings) Table(job *schemas.Schema) (*schemas.Schema, error) {
+	table := *job
+	table.Grow, table.FoldWidth, table.TestSplit = s.Grow, s.FoldWidth, s.TestSplit
+	table.Columns = slices.Concat(job.Columns, s.Omitted)
+	for i := range job.Columns {
+		c := &table.Columns[i]
+		c.Key, c.Shareable = slices.Contains(s.Key, c.Name), slices.Contains(s.Shareable, c.Name)
+		c.Aliases, c.Digest, c.Dim = s.Aliases[c.Name], "", 0
+	}
+	return schemas.ParseSchema(table.Encode())
+}
