@@ -1,6 +1,7 @@
 package localnode
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/node"
@@ -155,12 +157,14 @@ func (n Flag) Shop() (shopsfile.Shop, bool) {
 }
 
 // shopConfig returns the path of the selected shop's node configuration, or "" outside a choir up
-// directory.
+// directory. If the directory has no shops, it selects the node with which the user has joined.
 func (n Flag) shopConfig() (string, error) {
 	folder, shops, err := n.shops()
 	switch {
-	case err != nil || len(shops) == 0:
+	case err != nil || folder == "":
 		return "", err
+	case len(shops) == 0:
+		return n.joinedConfig(folder)
 	case n.Node == "":
 		return folder.NodeConfig(shops[0].Name), nil
 	}
@@ -172,6 +176,24 @@ func (n Flag) shopConfig() (string, error) {
 	return "", usererr.Usage(fmt.Sprintf("%s has no node named %q", folder, n.Node),
 		"the nodes "+
 			"here are "+namesOf(shops)+"; for a node on another machine, run the command on that machine")
+}
+
+// joinedConfig returns the node configuration that the directory's context names, or else the one
+// that the user's default context names.
+func (n Flag) joinedConfig(folder upfolder.Folder) (string, error) {
+	contexts := []string{folder.Context()}
+	if base, err := os.UserConfigDir(); err == nil && n.Context == "" {
+		contexts = append(contexts, filepath.Join(base, "choir"))
+	}
+	for _, dir := range contexts {
+		var known ContextFile
+		err := yamlfile.Read(filepath.Join(dir, "node.yaml"), &known)
+		if n.Node == "" && !errors.Is(err, os.ErrNotExist) {
+			return known.Config, err
+		}
+	}
+	return "", usererr.Usage(folder.Path(shopsfile.Name)+" lists no shops, so no node runs here",
+		"run the command on a machine that has joined, or select a node with --config FILE")
 }
 
 // shops returns the choir up directory and the shops that --node can select. It returns no shops if

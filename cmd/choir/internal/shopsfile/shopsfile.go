@@ -1,5 +1,6 @@
 // Package shopsfile reads and writes shops.yaml, which lists each shop's data file and that file's
-// format options. choir try writes shops.yaml, and choir up starts a node for each shop in it.
+// format options. choir try and choir init write shops.yaml, and choir up starts a node for each
+// shop in it.
 package shopsfile
 
 import (
@@ -23,9 +24,11 @@ const (
 
 // File is the contents of shops.yaml.
 type File struct {
-	Shops []Shop `yaml:"shops"`
+	Shops []Shop `yaml:"shops"` // the shops whose nodes run on this machine; [] means none
 	// values of the column that identifies the shop; rows with these values are not imported
 	Ignore []string `yaml:"ignore"`
+	// nodes that are expected to join from other machines; choir up shows how to invite them
+	Parties []string `json:"-" yaml:"parties"`
 }
 
 // Shop is one shop's entry in shops.yaml.
@@ -51,8 +54,11 @@ func ReadFile(dir string) (File, error) {
 	if err := yamlfile.Read(path, &f); err != nil {
 		return File{}, err
 	}
-	if len(f.Shops) == 0 {
-		return File{}, fmt.Errorf("%s lists no shops", path)
+	for i, name := range f.Parties {
+		f.Parties[i] = names.Resolve(name)
+		if err := setting.CheckName(f.Parties[i]); err != nil {
+			return File{}, fmt.Errorf("%s: party %d: name %w", path, i+1, err)
+		}
 	}
 	seen := map[string]bool{}
 	for i := range f.Shops {

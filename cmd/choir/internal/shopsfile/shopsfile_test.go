@@ -37,10 +37,10 @@ func TestShopsComeBackAsTheyWereWritten(t *testing.T) {
 
 func TestWrongShopsAreNamed(t *testing.T) {
 	for shops, want := range map[string]string{
-		`[]`:                     "lists no shop",
-		`[{name: a/b, file: a}]`: `shop 1: name "a/b"`,
-		`[{name: a}]`:            "a has no file",
-		`[{name: a, files: a}]`:  "files",
+		"[]\nparties: [a/b]":                       `party 1: name "a/b"`,
+		`[{name: a/b, file: a}]`:                   `shop 1: name "a/b"`,
+		`[{name: a}]`:                              "a has no file",
+		`[{name: a, files: a}]`:                    "files",
 		`[{name: a, file: a}, {name: a, file: b}]`: "two shops are named a",
 		`[{name: North, file: a}]`:                 "from a-z", // coordinators would reject this name
 		`[{name: a, file: a, read: {dates: odd}}]`: "odd",

@@ -48,7 +48,7 @@ type deployment struct {
 	operator *client.Federation // nil until a coordinator has responded
 }
 
-// openDeployment reads the shops.yaml that choir try wrote to dir. It modifies no files.
+// openDeployment reads the shops.yaml in dir. It modifies no files.
 func openDeployment(dir string, t *cli.Terminal, version cli.Version) (*deployment, error) {
 	for _, name := range []string{"CHOIR_NAME", "CHOIR_ADDRESS"} {
 		if os.Getenv(name) != "" {
@@ -63,8 +63,8 @@ func openDeployment(dir string, t *cli.Terminal, version cli.Version) (*deployme
 	}
 	if !cli.Exists(d.folder.Path(shopsfile.Name)) {
 		return nil, usererr.WithHint(fmt.Errorf("%s does not exist", d.folder.Path(shopsfile.Name)),
-			"pass a directory created by choir try: run choir try FILE... --label COLUMN --out chain, "+
-				"then choir up chain")
+			"pass a directory created by choir try or choir init: run choir try FILE... --label COLUMN "+
+				"--out chain, then choir up chain")
 	}
 	listed, err := shopsfile.ReadFile(d.dir())
 	if err != nil {

@@ -23,6 +23,8 @@ type summary struct {
 	Nodes       []nodeLine `json:"nodes"`
 	NotStarted  []string   `json:"not_started,omitempty"` // shops whose nodes are not running
 	Prediction  *example   `json:"prediction,omitempty"`
+	// Awaited lists the parties in shops.yaml that have not joined yet.
+	Awaited []string `json:"awaited,omitempty"`
 	// RootKey is the path of the root key. It is omitted once the key has been moved away.
 	RootKey string `json:"root_key,omitempty"`
 
@@ -44,7 +46,8 @@ type nodeLine struct {
 func (d *deployment) summarise(ctx context.Context, jobStatus string) summary {
 	sum := summary{Folder: d.dir(), Coordinator: d.address, Model: d.model, Job: jobStatus,
 		Nodes: []nodeLine{}, opened: d.state.Opened, combined: d.shopsFile.Column() != ""}
-	if d.canStartEarly() {
+	sum.Awaited = d.awaitedParties(ctx)
+	if d.canStartEarly() && len(sum.Awaited) == 0 {
 		sum.continuableJob = d.jobOnDisk.Name
 	}
 	if cli.Exists(d.folder.RootKey()) {
@@ -167,7 +170,7 @@ func (s summary) printNodes(b *bytes.Buffer) {
 	for _, name := range s.NotStarted {
 		tab.Add(name, "", "not started; see the warning above", "")
 	}
-	_ = tab.Print(b, "") // writing to a buffer cannot fail
+	_ = tab.Print(b, "No node runs on this machine.") // writing to a buffer cannot fail
 }
 
 func (s summary) printNext(b *bytes.Buffer) {
@@ -188,6 +191,12 @@ func (s summary) printNext(b *bytes.Buffer) {
 		}
 		fmt.Fprintf(b, "  choir predict %s%s FILE > scored.csv\n  choir data import%s FILE\n", s.Model,
 			predictAt, importAt)
+	}
+	for _, name := range s.Awaited {
+		fmt.Fprintf(b, "  choir invite %s\n", name)
+	}
+	if len(s.Nodes)+len(s.Awaited) == 0 {
+		b.WriteString("  choir invite NAME\n")
 	}
 	b.WriteString("  choir status\n")
 	if s.continuableJob != "" {

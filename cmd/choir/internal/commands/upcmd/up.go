@@ -1,6 +1,6 @@
 // Package upcmd implements `choir up`, which runs a whole federation from a directory created by
-// `choir try`. It also implements `choir invite` and `choir join`, which add other machines to that
-// federation.
+// `choir try` or `choir init`. It also implements `choir invite` and `choir join`, which add other
+// machines to that federation.
 //
 // The coordinator and the nodes are the same as in any other deployment, but they run in one
 // process, so none of them outlives the command. Every start-up step is idempotent, so `choir up`
@@ -23,7 +23,7 @@ import (
 // Command implements `choir up`.
 type Command struct {
 	cli.OutputFlag
-	Dir     string `arg:"" optional:"" help:"The directory that choir try wrote. Default: the working directory, or its nearest parent with a shops.yaml."`
+	Dir     string `arg:"" optional:"" help:"The directory that choir try or choir init wrote. Default: the working directory, or its nearest parent with a shops.yaml."`
 	Address string `help:"Let other machines join. HOST:PORT is the address at which they reach this machine. The address is saved for later starts." placeholder:"HOST:PORT"`
 	Listen  string `help:"With --address: the local address to listen on, if this machine is behind NAT or in a container. Default: the same as --address. If --address has a host name, choir listens on all interfaces." placeholder:"HOST:PORT"`
 
@@ -34,6 +34,8 @@ type Command struct {
 func (Command) Help() string {
 	return `Runs a complete federation on this machine. The command starts a coordinator and one node for each
 shop in shops.yaml, imports the shops' files, trains the job in job.yaml, and serves the model.
+If shops.yaml lists no shops, as after choir init, only the coordinator runs. Pass --address, and
+add the parties with choir invite.
 
 It runs until you press Ctrl-C, so enter further commands in a second terminal. Inside the
 directory, they find the federation without any flags. A script can run choir up in the background;
@@ -69,6 +71,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 		}
 	}
 	if err := d.folder.CheckOriginal(); err != nil {
+		return err
+	}
+	if err := d.checkReachable(c.Address); err != nil {
 		return err
 	}
 	started, unlock, err := d.folder.Lock(ctx)
@@ -134,11 +139,11 @@ func (c *Command) start(ctx context.Context, d *deployment) error {
 	d.warnAboutHashedTexts()
 	// If every running node already serves the model, unblock the commands that are waiting for
 	// start-up. Predictions do not need the coordinator.
-	if len(d.nodesNotServing()) == 0 {
+	if len(d.runningShops()) > 0 && len(d.nodesNotServing()) == 0 {
 		d.signalStarted()
 	}
 	jobStatus, err := d.train(ctx)
-	if err != nil && len(d.nodesNotServing()) == len(d.runningShops()) || ctx.Err() != nil {
+	if err != nil && !d.isInUse(ctx) || ctx.Err() != nil {
 		return err
 	} else if err != nil {
 		d.warn(err)
