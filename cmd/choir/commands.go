@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/commands/credentialcmd"
 	"choir.example/cmd/choir/internal/commands/datacmd"
 	"choir.example/cmd/choir/internal/commands/democmd"
+	"choir.example/cmd/choir/internal/commands/initcmd"
 	"choir.example/cmd/choir/internal/commands/jobcmd"
 	"choir.example/cmd/choir/internal/commands/modelcmd"
 	"choir.example/cmd/choir/internal/commands/nodecmd"
@@ -30,7 +31,8 @@ import (
 type commandLine struct {
 	Demo        democmd.Command            `cmd:"" help:"Run a demo federation on this machine."`
 	Try         trycmd.Command             `cmd:"" help:"Compare federated training with training at each shop alone."`
-	Up          upcmd.Command              `cmd:"" help:"Run a federation from a directory that choir try created."`
+	Init        initcmd.Command            `cmd:"" help:"Prepare a federation from the draft schemas of its parties."`
+	Up          upcmd.Command              `cmd:"" help:"Run a federation from a directory that choir try or choir init created."`
 	Invite      upcmd.InviteCommand        `cmd:"" help:"Create an invitation file for another machine."`
 	Join        upcmd.JoinCommand          `cmd:"" help:"Enrol this machine with an invitation and run its node."`
 	Status      statuscmd.Command          `cmd:"" help:"Show model quality and open alerts."`

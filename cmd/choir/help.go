@@ -67,7 +67,7 @@ type helpSection struct {
 func helpSections() []helpSection {
 	return []helpSection{
 		{"Everyday use", []string{"try", "up", "predict", "data import", "status", "console"}},
-		{"Deployment", []string{"invite", "join", "node", "coordinator", "cluster", "token",
+		{"Deployment", []string{"init", "invite", "join", "node", "coordinator", "cluster", "token",
 			"credential"}},
 		{"Data and models", []string{"data", "job", "model", "feedback", "query"}},
 		{"Privacy", []string{"privacy", "audit"}},

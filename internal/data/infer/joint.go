@@ -33,11 +33,12 @@ type JointOptions struct {
 	Schema  *schemas.Schema // the schema that the files must match; if nil, one is inferred
 	// AnyTime lets Choices.Time name a column without dates. The draft then chooses the time column.
 	AnyTime bool
+	// Identify makes [FromOneFile] set the key and the owner column, as [FromFiles] does.
+	Identify bool
 }
 
 // JointDraft is a draft schema that matches several files. Its key column and owner column are set
-// in the schema itself, so Draft.Key is empty. (A draft for a single file only suggests these
-// columns.)
+// in the schema itself, so Draft.Key is empty.
 type JointDraft struct {
 	*Draft
 	Settings       []readers.CSV // the format options of each file
@@ -54,6 +55,7 @@ type collection struct {
 	choices   Choices
 	anyTime   bool
 	single    bool     // whether the schema is for a single node; see FromOneFile
+	suggests  bool     // whether the key and the owner column are only suggested
 	group     string   // the name of the group column, if any
 	inherited []string // the names of the columns that inherit
 }
@@ -144,7 +146,7 @@ func (c *collection) draft() (*Draft, error) {
 	if len(c.files) == 1 {
 		out.How = c.files[0].how
 	}
-	if c.single {
+	if c.suggests {
 		return out, c.suggestIdentity(all, out)
 	}
 	return out, c.setOwnerAndKey(all, out)

@@ -142,7 +142,7 @@ func (c *collection) isComplete(s *sharedColumn) bool {
 // The key of a purchase log never includes the item. A later order may list an item twice, and a
 // return must not replace its purchase.
 func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColumn) {
-	if all.rows < fewRows || all.rows < minKeyRows && !c.single {
+	if all.rows < fewRows || all.rows < minKeyRows && !c.suggests {
 		return nil
 	}
 	var ids, lines, things []*sharedColumn
@@ -232,7 +232,7 @@ func (c *collection) isRowCounter(s *sharedColumn, rows int) bool {
 	// have been filtered.
 	const start, sparse = 10, 10
 	counts := rowNumbers.MatchString(s.name)
-	if c.single { // the user must confirm the key, and knows whether its numbers restart
+	if c.suggests { // the user must confirm the key, and knows whether its numbers restart
 		return counts
 	}
 	c.each(s, func(e *nodeFile, p *profile) {

@@ -12,7 +12,7 @@ import (
 
 // The owner column identifies the customer to whom a row belongs, and is needed to erase that
 // customer's rows. A schema that is inferred from several files gets an owner column automatically.
-// For a single file, an owner column is only suggested.
+// For a single file, an owner column is only suggested, unless JointOptions.Identify is set.
 
 // givenOwner returns the column that the caller named as the owner column, or nil.
 func (c *collection) givenOwner() *sharedColumn {

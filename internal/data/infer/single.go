@@ -7,11 +7,11 @@ import (
 )
 
 // FromOneFile infers a schema for the file of a single node. Unlike [FromFiles], it only suggests
-// the key and the owner column, unless the options name them. Its memory use is bounded, except for
-// the values that rows inherit.
+// the key and the owner column, unless the options name them or set Identify. Its memory use is
+// bounded, except for the rows' keys and the values that rows inherit.
 func FromOneFile(f readers.Format, file File, options JointOptions) (*Draft, error) {
 	c := newCollection(f, []File{file}, options)
-	c.single = true
+	c.single, c.suggests = true, !options.Identify
 	e := c.files[0]
 	var err error
 	e.start, err = file.Reader.Seek(0, io.SeekCurrent)

@@ -46,8 +46,13 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 	printWarnings(t, d)
 	noteLanguages(d, found, file, d.How)
 	explainChoices(t, d, from.DraftFlags, guessedPositive(how, d.How))
-	explainMissingKey(t, d)
-	if d.Schema.Gathers() {
+	if from.ForTable {
+		explainKey(t, d, from.Key != nil)
+		markShareable(t, d.Schema)
+	} else {
+		explainMissingKey(t, d)
+	}
+	if from.ForTable || d.Schema.Gathers() {
 		explainOwner(t, d, from.Owner)
 	}
 	if needed := readFlags(d.How); needed != readFlags(how) && needed != "" {
@@ -112,7 +117,7 @@ func readFlags(how readers.CSV) (text string) {
 // what the user must decide.
 func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	w := &draftWriter{}
-	s, from := d.Schema, fmt.Sprintf("%.80q", files[0])
+	from := fmt.Sprintf("%.80q", files[0])
 	if len(files) > 1 {
 		from = fmt.Sprintf("%d files", len(files))
 	}
@@ -124,7 +129,23 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	if flags := readFlags(d.How); flags != "" {
 		w.line("", nil, "import the file with"+flags)
 	}
-	shownAs := ""
+	w.schema(d)
+	return w.text.Bytes(), w.err
+}
+
+// SchemaText formats a schema as a schema file with one line per column.
+func SchemaText(s *schemas.Schema) ([]byte, error) {
+	d, w := &infer.Draft{Schema: s}, &draftWriter{}
+	for _, name := range s.Ignore {
+		d.Ignored = append(d.Ignored, infer.Ignored{Name: name})
+	}
+	w.schema(d)
+	return w.text.Bytes(), w.err
+}
+
+// schema writes a draft's schema with the draft's comments.
+func (w *draftWriter) schema(d *infer.Draft) {
+	s, shownAs := d.Schema, ""
 	if shown := names.Display(s.Name); shown != s.Name {
 		shownAs = "the identifier of " + shown
 	}
@@ -140,7 +161,13 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	}
 	if s.Grow {
 		w.line("grow: ", true, "accept new categories and wider ranges on import; the new values stay "+
-			"on the node")
+			"on the node, unless their column is shareable")
+	}
+	if s.TestSplit {
+		w.line("testSplit: ", true, "reserve some rows for choir node compare")
+	}
+	if s.Image != nil {
+		w.line("image: ", s.Image, "")
 	}
 	if s.FoldWidth {
 		w.line("foldWidth: ", true, "full-width letters and digits match their category")
@@ -169,7 +196,6 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 		w.line("", nil, "- "+w.flow(withoutDerived(d.Parts[i]))+" could be added as another input column")
 	}
 	w.suggestIdentity(d)
-	return w.text.Bytes(), w.err
 }
 
 // suggestIdentity writes comments that explain how to declare a key column and an owner column.

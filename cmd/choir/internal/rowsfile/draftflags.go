@@ -29,7 +29,7 @@ func (f DraftFlags) Given() bool { return !reflect.ValueOf(f).IsZero() }
 // inferOptions returns the options for inferring a schema.
 func (from SchemaSource) inferOptions() infer.JointOptions {
 	return infer.JointOptions{DraftOptions: from.Draft, Choices: infer.Choices(from.DraftFlags),
-		AnyTime: from.Dated}
+		AnyTime: from.Dated, Identify: from.ForTable}
 }
 
 // refuseDraftFlags returns an error if a flag would change a draft, although the user has supplied

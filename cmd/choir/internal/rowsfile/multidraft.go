@@ -82,8 +82,10 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 		return nil, err
 	}
 	explainChoices(t, d, from.DraftFlags, guessedPositive(how, joint.Settings[0]))
-	explainKeyAndZone(t, d, from.Key != nil)
+	explainKey(t, d, from.Key != nil)
+	explainTextAndZone(t, d)
 	explainOwner(t, d, from.Owner)
+	markShareable(t, d.Schema)
 	printIgnored(t, d)
 	c.Text, err = draftText(d, names...)
 	return c, err
@@ -117,9 +119,8 @@ func fileNames(shops []shopsfile.Shop) (names []string) {
 	return names
 }
 
-// explainKeyAndZone prints notes about a draft's key, text columns and time zone. It also adds the
-// note about the key to the draft's comments.
-func explainKeyAndZone(t *cli.Terminal, d *infer.Draft, keyGiven bool) {
+// explainKey prints a note about a draft's key, and adds it to the draft's comments.
+func explainKey(t *cli.Terminal, d *infer.Draft, keyGiven bool) {
 	switch keys := schemas.NewKeys(d.Schema); {
 	case keys == nil && (keyGiven || d.Schema.LabelDelay != ""):
 		explainMissingKey(t, d)
@@ -140,6 +141,10 @@ func explainKeyAndZone(t *cli.Terminal, d *infer.Draft, keyGiven bool) {
 		first := keys.Columns()[0]
 		d.Notes[first] = strings.TrimSuffix(note+"; "+d.Notes[first], "; ")
 	}
+}
+
+// explainTextAndZone prints notes about a draft's text columns and time zone.
+func explainTextAndZone(t *cli.Terminal, d *infer.Draft) {
 	if at := slices.IndexFunc(d.Schema.Columns, hashesText); at >= 0 {
 		fmt.Fprintf(t.Err, "note: column %s is read as %s\n", d.Schema.Columns[at].Name,
 			encoderAdvice(d))

@@ -91,6 +91,8 @@ type SchemaSource struct {
 	Encoder string // optional encoder for all text columns: a hub model or a directory
 	Out     string // directory that the schema will be written to
 	Dated   bool   // keep a date column even if a few of its values are invalid
+	// ForTable makes Draft set the key, the owner column and the shareable lists, like DraftShared.
+	ForTable bool
 
 	// Review, if not nil, is called by DraftShared before it explains the schema and formats it as
 	// text. The shops have their format options by then. It may change an inferred draft.

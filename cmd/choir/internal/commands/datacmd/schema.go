@@ -42,8 +42,8 @@ func (schemaCommand) Help() string {
 	return `--draft reads a file in the same way as choir data import, with the same flags, and prints a schema
 that fits its rows. Comments in the draft mark the choices that you need to make.
 
-Flags such as --time, --group and --ignore override those choices. The key and the owner column are
-only suggested, unless you name them with --key and --owner.
+Flags such as --key, --owner, --group, --time and --ignore override those choices. choir init merges
+the drafts of several parties.
 
 FILE sets the schema of the table that it names, creating the table if necessary. --table overrides
 that name. Once a table has rows, a new schema may only add categories, ids, optional columns, a key
@@ -75,7 +75,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	case c.Draft != "":
 		d, err := rowsfile.Draft(t, rowsfile.SchemaSource{File: c.Draft, Format: c.Format,
-			Flags: &c.Flags, DraftFlags: c.DraftFlags,
+			Flags: &c.Flags, DraftFlags: c.DraftFlags, ForTable: true,
 			Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy}})
 		if err == nil {
 			err = d.SetEncoder(t, c.Encoder, c.Draft)

@@ -6,11 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -26,20 +27,12 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// invitation is the JSON file that choir invite writes and choir join reads.
-type invitation struct {
-	Name    string           `json:"name"` // name of the invited node
-	Token   string           `json:"token"`
-	Job     string           `json:"job"`
-	Model   string           `json:"model"`
-	Schema  string           `json:"schema"` // contents of the schema file
-	Dialect dialects.Dialect `json:"spelling"`
-}
-
 // InviteCommand implements `choir invite`.
 type InviteCommand struct {
+	client.ContextFlag
 	cli.OutputFlag
 	Name   string        `arg:"" help:"Name of the node on the new machine." identifier:""`
+	Job    []string      `help:"A job to invite the node for. Can be repeated. Default: the jobs in the directory of choir up, or elsewhere all active jobs." placeholder:"NAME" identifier:""`
 	Like   string        `help:"Copy the format options from this existing shop. Choose a shop that formats its files in the same way as the new shop. Default: the first running shop." placeholder:"SHOP" identifier:""`
 	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
 	Out    string        `help:"The file to write. Default: NAME.invite." placeholder:"FILE"`
@@ -48,11 +41,12 @@ type InviteCommand struct {
 // Help returns the detailed text for --help.
 func (InviteCommand) Help() string {
 	return `Writes an invitation file that lets one more machine join the federation. Run this command in the
-directory of choir up, while choir up is running with --address. Then copy the file to the new
-machine and run choir join there.
+directory of choir up, or on any machine with an operator's credential. Then copy the file to the
+new machine and run choir join there.
 
-The file contains a join token, the schema and the format options, such as the number and date
-formats. It contains no rows. Anyone who has the file can join, so send it over a trusted channel.
+The file contains a join token and the terms: each job's purpose, schema, protection and minimum
+cohort. In a directory with local shops, it also has their number and date formats. It contains no
+rows. Anyone who has the file can join, so send it over a trusted channel.
 
 Example: choir invite east`
 }
@@ -76,11 +70,11 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	inv, err := c.newInvitation(ctx, d)
+	f, err := c.Open(t)
 	if err != nil {
 		return err
 	}
-	f, err := client.ContextFlag{Context: d.folder.Context()}.Open(t)
+	inv, err := c.newInvitation(ctx, t, f, d)
 	if err != nil {
 		return err
 	}
@@ -121,14 +115,18 @@ func (c *InviteCommand) checkNameUnused(ctx context.Context, f *client.Federatio
 }
 
 // openDeployment returns the running federation of the `choir up` directory in which the command
-// was run. It returns an error if other machines cannot reach the federation.
+// was run, and selects its context. It returns nil outside such a directory or with --context, and
+// an error if other machines cannot reach the federation.
 func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*deployment, error) {
 	folder := upfolder.Nearest()
-	if folder == "" {
-		return nil, usererr.WithHint(errors.New("the working directory is not a choir up directory"),
-			"change to the directory that you passed to choir up; for other federations, add nodes "+
-				"with choir token create")
+	if folder == "" || c.Context != os.Getenv("CHOIR_CONTEXT") {
+		if c.Like != "" {
+			return nil, usererr.Usage("--like works only in the directory of choir up",
+				"omit it; choir join detects the format of its file")
+		}
+		return nil, nil
 	}
+	c.Context = folder.Context()
 	d, err := openDeployment(string(folder), t, "")
 	if err != nil {
 		return nil, err
@@ -136,7 +134,10 @@ func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*d
 	if err := d.readJob(ctx); err != nil {
 		return nil, err
 	}
-	runsSeparately := func() bool { return d.firstRunningShop(ctx) != "" }
+	runsSeparately := sync.OnceValue(func() bool {
+		known, err := client.Open(c.Context)
+		return err == nil && slices.ContainsFunc(known.Addresses, acceptsConnections)
+	})
 	if err := folder.Await(ctx, t.Err, runsSeparately); err != nil {
 		return nil, err
 	}
@@ -151,47 +152,84 @@ func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*d
 	return d, nil
 }
 
-// newInvitation returns the invitation without its token.
+func acceptsConnections(address string) bool {
+	conn, err := net.DialTimeout("tcp", address, time.Second)
+	return err == nil && conn.Close() == nil
+}
+
+// newInvitation returns the invitation without its token. d is nil outside the directory of
+// choir up.
 func (c *InviteCommand) newInvitation(
-	ctx context.Context, d *deployment,
+	ctx context.Context, t *cli.Terminal, f *client.Federation, d *deployment,
 ) (inv invitation, err error) {
-	for _, s := range d.shops {
-		if strings.EqualFold(s.Name, c.Name) {
-			return inv, usererr.WithHint(fmt.Errorf("shop %s already has a node on this machine", s.Name),
-				"node names cannot be reused, so choose another name, "+
-					"such as "+s.Name+"-2; see docs/how-to/grow.md")
+	wanted, schemaFiles := c.Job, map[string]string{}
+	if d != nil {
+		if err := c.checkShops(d.shopNames()); err != nil {
+			return inv, err
+		}
+		schemaFiles[d.jobOnDisk.Name] = d.job.SchemaFile
+		if c.Job == nil {
+			wanted = append(wanted, d.jobOnDisk.Name)
 		}
 	}
-	shops := d.shopNames()
-	like := cmp.Or(c.Like, d.firstRunningShop(ctx), shops[0])
-	if !slices.Contains(shops, like) {
-		return inv, usererr.Usage(fmt.Sprintf("--like: there is no shop %q", like),
-			usererr.Suggest(like, shops))
-	}
-	table, err := d.tableOf(ctx, like)
+	statuses, err := fetchJobs(ctx, f, wanted)
 	if err != nil {
 		return inv, err
 	}
-	schema, err := os.ReadFile(d.job.SchemaFile)
-	inv = invitation{Name: c.Name, Job: d.jobOnDisk.Name, Model: d.model, Schema: string(schema),
-		Dialect: table.Dialect}
-	inv.Dialect.Odd = dialects.Dialect{}.Odd
-	return inv, err
+	var jobs []invitedJob
+	for _, status := range statuses {
+		j, err := describeInvitedJob(ctx, t, f, status, schemaFiles[status.Name])
+		if err == nil && d != nil {
+			j.Dialect, err = c.dialectFor(ctx, d, j)
+		}
+		if err != nil {
+			return inv, err
+		}
+		jobs = append(jobs, j)
+	}
+	return invitation{Name: c.Name, invitedJob: jobs[0], MoreJobs: jobs[1:]}, nil
 }
 
-// firstRunningShop returns the name of the first shop whose node is running and has the job's
-// table. It returns "" if there is none.
-func (d *deployment) firstRunningShop(ctx context.Context) string {
-	for _, s := range d.shops {
-		if _, err := d.tableOf(ctx, s.Name); err == nil {
-			return s.Name
+// checkShops compares the names on the command line with those of the local shops.
+func (c *InviteCommand) checkShops(shops []string) error {
+	for _, name := range shops {
+		if strings.EqualFold(name, c.Name) {
+			return usererr.WithHint(fmt.Errorf("shop %s already has a node on this machine", name),
+				"choose another name; to move the shop, run choir node move --node "+name)
 		}
 	}
-	return ""
+	if c.Like != "" && !slices.Contains(shops, c.Like) {
+		return usererr.Usage(fmt.Sprintf("--like: there is no shop %q", c.Like),
+			usererr.Suggest(c.Like, shops))
+	}
+	return nil
 }
 
-// tableOf requests the description of the job's table from a shop's running node.
-func (d *deployment) tableOf(ctx context.Context, shop string) (store.Table, error) {
+// dialectFor returns the format options of a job's table at the shop that --like names, or else at
+// the first running shop. Without such a shop, the result is zero.
+func (c *InviteCommand) dialectFor(
+	ctx context.Context, d *deployment, j invitedJob,
+) (dialects.Dialect, error) {
+	schema, err := j.table()
+	if err != nil {
+		return dialects.Dialect{}, err
+	}
+	shops := d.shopNames()
+	if c.Like != "" {
+		shops = []string{c.Like}
+	}
+	for _, shop := range shops {
+		table, err := d.tableOf(ctx, shop, schema.Name)
+		if err == nil || c.Like != "" {
+			table.Dialect.Odd = dialects.OddForms{}
+			return table.Dialect, err
+		}
+	}
+	return dialects.Dialect{}, nil
+}
+
+// tableOf requests the description of a table from a shop's running node.
+func (d *deployment) tableOf(ctx context.Context, shop, name string) (store.Table, error) {
 	file, err := localnode.ReadConfig(d.folder.NodeConfig(shop))
 	if err != nil {
 		return store.Table{}, err
@@ -202,11 +240,11 @@ func (d *deployment) tableOf(ctx context.Context, shop string) (store.Table, err
 	}
 	tables, err := control.Tables(ctx)
 	for _, table := range tables {
-		if table.Name == d.schema.Name {
+		if table.Name == name {
 			return table, nil
 		}
 	}
-	return store.Table{}, cmp.Or(err, fmt.Errorf("node %s has no table %s", shop, d.schema.Name))
+	return store.Table{}, cmp.Or(err, fmt.Errorf("node %s has no table %s", shop, name))
 }
 
 func (c *InviteCommand) printInstructions(t *cli.Terminal, out string, inv invitation) error {
@@ -224,26 +262,4 @@ func (c *InviteCommand) printInstructions(t *cli.Terminal, out string, inv invit
 		"expires": expires, "addresses": token.Addresses},
 		"%s lets one machine join until %s. Send it over a trusted channel, and run this on the new "+
 			"machine:\n  choir join %s [DATA FILE]", out, expires, cli.ShellQuote(filepath.Base(out)))
-}
-
-// maxInvitationBytes is the maximum size of an invitation file. It is large because a schema may
-// list many IDs.
-const maxInvitationBytes = 16 << 20
-
-func readInvitation(path string) (inv invitation, err error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return inv, usererr.FileError("invitation", err)
-	}
-	defer file.Close()
-	err = json.NewDecoder(io.LimitReader(file, maxInvitationBytes)).Decode(&inv)
-	// Validate the names, because they end up in paths, in a systemd unit, and in commands that
-	// users paste.
-	err = cmp.Or(err, setting.CheckName(inv.Name), setting.CheckName(inv.Job),
-		setting.CheckName(inv.Model))
-	if err != nil || !strings.HasPrefix(inv.Token, "choir-token-") || inv.Schema == "" {
-		return inv, usererr.WithHint(fmt.Errorf("%s is not an invitation, or is damaged", path),
-			"create an invitation with choir invite; to join with a plain token, use choir node --join-file")
-	}
-	return inv, nil
 }

@@ -16,15 +16,12 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/cmd/choir/internal/upfolder"
-	"choir.example/internal/data/dialects"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	"choir.example/node"
-	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -35,6 +32,8 @@ type JoinCommand struct {
 	Invitation string `arg:"" help:"The invitation file from choir invite."`
 	File       string `arg:"" optional:"" help:"A data file of this shop, to import right away."`
 	Dir        string `help:"Directory for the node's configuration, keys and data. Default: a directory named after the node, next to the invitation." placeholder:"DIR"`
+	DryRun     bool   `help:"Only print the invitation's terms."`
+	Peers      string `help:"Pin the other parties' keys: train only with the nodes whose fingerprints this file lists. You can write the file after joining." placeholder:"FILE"`
 	rowsfile.Flags
 }
 
@@ -44,11 +43,14 @@ func (JoinCommand) Help() string {
 Run the same command again to restart the node. On this machine, choir data import and
 choir predict then find the node without any flags.
 
-The node serves the current release right away. Its rows are used for training from the job's next
-run. To start that run early, run choir job continue in the directory of choir up.
+The command first prints the invitation's terms. If they promise secure aggregation or differential
+privacy, it stores that protection as the node's policy, and the node refuses weaker jobs.
 
-The table expects the same number and date formats as the inviting shops. If this shop's formats
-differ, pass the format options here together with its first file; the table stores them for later
+The node serves the current release right away. Its rows are used for training from the job's next
+run.
+
+The number and date formats are those in the invitation, or are detected if it has none. To override
+them, pass the format options here together with the first file; the table stores them for later
 imports.
 
 The command also writes a systemd unit and prints how to install it.
@@ -66,6 +68,17 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	if err != nil {
 		return err
 	}
+	stated, err := c.statement(inv)
+	switch {
+	case err != nil:
+		return err
+	case c.DryRun && c.JSON():
+		return cli.PrintJSON(t.Out, stated)
+	case c.DryRun:
+		_, err := fmt.Fprint(t.Out, stated)
+		return err
+	}
+	fmt.Fprintln(t.Err, stated)
 	// The invitation file contains a secret join token, so make it readable only by its owner. It
 	// may have lost its permissions when it was sent by email. An error here is harmless, because
 	// the token works only once.
@@ -76,10 +89,24 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	}
 	m := &member{t: t, invitation: inv, dir: dir, progress: &progress{w: t.Err}}
 	err = m.supervisor.run(ctx, func(ctx context.Context) error {
-		if err := m.start(ctx, version); err != nil {
+		if err := m.prepareFolder(ctx); err != nil {
 			return err
 		}
-		if err := c.fillTable(ctx, m); err != nil {
+		if err := m.storePolicy(stated.Policy); err != nil {
+			return err
+		}
+		deps, err := m.enrol(ctx, version)
+		if err != nil {
+			return err
+		}
+		// Import before starting the node, because a job may be waiting only for this node.
+		if err := c.fillTables(ctx, m); err != nil {
+			return err
+		}
+		if err := m.start(ctx, deps); err != nil {
+			return err
+		}
+		if err := m.explainPinning(ctx); err != nil {
 			return err
 		}
 		return c.printSummary(m)
@@ -107,28 +134,29 @@ type member struct {
 
 func (m *member) configPath() string { return filepath.Join(m.dir, "node.yaml") }
 
-// start enrols the node if necessary, and starts it.
-func (m *member) start(ctx context.Context, version cli.Version) error {
+// enrol enrols the node if necessary, and returns what the node needs to start.
+func (m *member) enrol(ctx context.Context, version cli.Version) (deps node.Deps, err error) {
 	token, err := daemon.ReadToken(m.Token)
 	if err != nil {
-		return err
-	}
-	if err := m.prepareFolder(ctx); err != nil {
-		return err
+		return deps, err
 	}
 	log, err := m.openLog()
 	if err != nil {
-		return err
+		return deps, err
 	}
-	deps, err := m.config.Deps(m.t, log, version)
-	if err != nil {
-		return err
+	if deps, err = m.config.Deps(m.t, log, version); err != nil {
+		return deps, err
 	}
 	m.progress.printf("connecting to %s", format.OneLine(strings.Join(token.Addresses, ", ")))
 	if err := node.AwaitEnrolment(ctx, m.config.Config(), deps, token); err != nil {
-		return joinError(err)
+		return deps, joinError(err)
 	}
 	m.progress.printf("node %s is enrolled", m.Name)
+	return deps, nil
+}
+
+// start starts the enrolled node, and waits until it is running.
+func (m *member) start(ctx context.Context, deps node.Deps) error {
 	started := make(chan struct{})
 	deps.Observe = m.observer(started, deps.Now)
 	n, err := openNode(m.configPath(), &m.config, deps, m.t.Err)
@@ -198,59 +226,6 @@ func joinError(err error) error {
 	return daemon.EnrolError(err)
 }
 
-// invitedSchemaFile is the local copy of the invitation's schema. It is not called schema.yaml,
-// because the user may already have a file of that name in the directory.
-const invitedSchemaFile = "invited-schema.yaml"
-
-// fillTable applies the invitation's schema if it has not been applied yet, and imports the data
-// file.
-func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
-	flag := localnode.Flag{Config: m.configPath()}
-	path := filepath.Join(m.dir, invitedSchemaFile)
-	if had, _ := os.ReadFile(path); string(had) != m.Schema {
-		pending := filepath.Join(m.dir, "pending-"+invitedSchemaFile)
-		if err := seal.WriteFile(pending, []byte(m.Schema)); err != nil {
-			return err
-		}
-		if err := setSchema(ctx, m.t, flag, pending, c.dialect(m.Dialect)); err != nil {
-			return err
-		}
-		if err := osfile.Rename(pending, path); err != nil {
-			return err
-		}
-	}
-	if c.File == "" {
-		return nil
-	}
-	m.progress.printf("importing %s", c.File)
-	rows := tableimport.Command{Flag: flag, File: c.File, Flags: c.Flags, RefuseOverlap: true}
-	err := rows.Run(ctx, stderrTerminal(m.t))
-	if errors.Is(err, store.ErrOverlap) {
-		return usererr.WithHint(err, "nothing was imported; run choir join without the data file, and "+
-			"check the earlier imports with choir data list")
-	}
-	return err
-}
-
-// dialect returns a copy of the invitation's format options (d). It clears every option that the
-// user has overridden with a flag, because the first import saves the flag's value in the node's
-// table instead.
-func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
-	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
-		d.Separator, d.Numbers = "", ""
-	}
-	if c.Positive != "" {
-		d.Negative = ""
-	}
-	for field, flag := range map[*string]string{&d.Dates: c.Dates, &d.Zone: c.Zone,
-		&d.Encoding: c.Encoding, &d.Missing: c.Missing, &d.Positive: c.Positive} {
-		if flag != "" {
-			*field = ""
-		}
-	}
-	return &d
-}
-
 // saveDefaultNode makes the joined node the default for this user's commands, and returns "" if
 // that works. Otherwise it returns the --config flag that the user must pass to select the node.
 func (c *JoinCommand) saveDefaultNode(m *member) (flag string) {
@@ -282,12 +257,16 @@ func (c *JoinCommand) printSummary(m *member) error {
 	if flags := m.Dialect.String(); flags != "" && c.File == "" {
 		dialect = "The first file is expected to have these format options: " + flags + "\n"
 	}
+	early := ""
+	if m.config.Policy == (node.Policy{}) { // protected jobs keep to their schedule
+		early = " An operator can start that run early:\n  choir job continue " + m.Job
+	}
 	return c.PrintResult(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
 		"url": urlOf(m.config), "model": m.Model, "unit": unit},
 		"\nNode %s has joined, and serves predictions at %s. Its keys and data are in %s.\n%s\nThe "+
 			"node runs until you press Ctrl-C. In a second terminal, you can run:\n  choir data import%s "+
-			"FILE\n  choir predict%[5]s %s FILE > scored.csv\n\nThe node's rows are used for training "+
-			"from the job's next run. To start that run now, run this in the directory of choir up:\n  "+
-			"choir job continue %[7]s\n\nTo run the node as a service, press Ctrl-C, and %[8]s",
-		m.Name, urlOf(m.config), m.dir, dialect, flag, m.Model, m.Job, install)
+			"FILE\n  choir predict%[5]s %s FILE > scored.csv\n  choir node compare%[5]s\n\nThe node's "+
+			"rows are used for training from the job's next run.%[7]s\n\nTo run the node as a service, "+
+			"press Ctrl-C, and %[8]s",
+		m.Name, urlOf(m.config), m.dir, dialect, flag, m.Model, early, install)
 }

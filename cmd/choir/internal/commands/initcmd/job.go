@@ -1,0 +1,67 @@
+package initcmd
+
+import (
+	"fmt"
+
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/names"
+)
+
+const (
+	minMaskedParties = 3
+	// maxSingleSet is the largest number of nodes that form only one fixed set.
+	maxSingleSet = 5
+)
+
+// jobPlan describes the job that choir init writes.
+type jobPlan struct {
+	schema  *schemas.Schema
+	purpose string
+	parties int
+	plain   bool // the organiser has declined secure aggregation
+}
+
+func (j jobPlan) masked() bool { return !j.plain && j.parties >= minMaskedParties }
+
+// file returns the contents of job.yaml.
+func (j jobPlan) file() []byte {
+	text := fmt.Appendf(nil, `# Trains the default model for the schema; see docs/reference/defaults.md.
+name: %q
+schema: %s
+purpose: %q
+# Training starts when this many parties have joined.
+parties: %d
+# Interval between runs. Each run retrains the model with the rows that nodes have imported since.
+every: 24h
+`, names.Display(j.schema.Name), shopsfile.Schema, j.purpose, j.parties)
+	if j.masked() {
+		text = append(text, "# Secure aggregation. Invited nodes refuse jobs without it.\n"+
+			"privacy: {updates: masked}\n"...)
+	}
+	if j.schema.LabelColumn().Kind == schemas.Numeric {
+		text = append(text, "# Each prediction comes with an 80 % prediction interval.\n"+
+			"quantiles: [0.1, 0.9]\n"...)
+	}
+	return text
+}
+
+// describeProtection says whether the job uses secure aggregation, and what follows from that.
+func (j jobPlan) describeProtection() string {
+	const (
+		masked = "The job uses secure aggregation, so the coordinators see only sums of the parties' " +
+			"updates.\n"
+		plain = "The coordinators see each party's updates, which can reveal information about its rows."
+	)
+	switch {
+	case j.parties < minMaskedParties:
+		return "The job cannot use secure aggregation, which needs three parties: with two, either " +
+			"could subtract\nits own update from the sum and learn the other's.\n" + plain
+	case j.plain:
+		return "The job does not use secure aggregation, because of --plain.\n" + plain
+	case j.parties <= maxSingleSet:
+		return masked + "With up to five parties, each release needs all of them to be online."
+	}
+	return masked + "The parties form sets of three to five. Each release needs a set that is " +
+		"completely online."
+}

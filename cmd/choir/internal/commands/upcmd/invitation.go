@@ -1,0 +1,72 @@
+package upcmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
+)
+
+// invitation is the JSON file that choir invite writes and choir join reads.
+type invitation struct {
+	Name  string `json:"name"` // name of the invited node
+	Token string `json:"token"`
+	// The first job's keys are at the top level, where earlier versions expect them.
+	invitedJob
+	MoreJobs []invitedJob `json:"more_jobs,omitempty"`
+}
+
+// invitedJob is one of the jobs for which a node is invited.
+type invitedJob struct {
+	Job     string           `json:"job"`
+	Model   string           `json:"model"`
+	Schema  string           `json:"schema"` // contents of the table's schema file
+	Dialect dialects.Dialect `json:"spelling"`
+	Terms   *terms           `json:"terms,omitempty"` // nil in invitations from earlier versions
+}
+
+func (inv invitation) jobs() []invitedJob {
+	return append([]invitedJob{inv.invitedJob}, inv.MoreJobs...)
+}
+
+// table parses the job's schema.
+func (j invitedJob) table() (*schemas.Schema, error) {
+	s := &schemas.Schema{}
+	if err := yamlfile.Decode("the invitation's schema", []byte(j.Schema), s); err != nil {
+		return nil, err
+	}
+	s.Complete()
+	return s, s.Validate()
+}
+
+// maxInvitationBytes is the maximum size of an invitation file. It is large because a schema may
+// list many IDs.
+const maxInvitationBytes = 16 << 20
+
+func readInvitation(path string) (inv invitation, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return inv, usererr.FileError("invitation", err)
+	}
+	defer file.Close()
+	err = json.NewDecoder(io.LimitReader(file, maxInvitationBytes)).Decode(&inv)
+	// Validate the names, because they end up in paths, in a systemd unit, and in commands that
+	// users paste.
+	err = cmp.Or(err, setting.CheckName(inv.Name))
+	for _, j := range inv.jobs() {
+		err = cmp.Or(err, setting.CheckName(j.Job), setting.CheckName(j.Model), j.Terms.check())
+	}
+	if err != nil || !strings.HasPrefix(inv.Token, "choir-token-") || inv.Schema == "" {
+		return inv, usererr.WithHint(fmt.Errorf("%s is not an invitation, or is damaged", path),
+			"create an invitation with choir invite; to join with a plain token, use choir node --join-file")
+	}
+	return inv, nil
+}

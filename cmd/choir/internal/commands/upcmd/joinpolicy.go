@@ -1,0 +1,82 @@
+package upcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/usererr"
+	"choir.example/node"
+	"choir.example/privacy/seal"
+)
+
+// statement returns the invitation's terms, with the owner's pinned peers in the policy.
+func (c *JoinCommand) statement(inv invitation) (statement, error) {
+	s, err := inv.statement()
+	if err != nil || c.Peers == "" {
+		return s, err
+	}
+	if s.Policy.Updates == "" {
+		return s, usererr.WithHint(errors.New("--peers requires secure aggregation, which the "+
+			"invitation does not promise"), "ask the organiser for a masked job, or omit --peers")
+	}
+	s.Policy.Peers, err = filepath.Abs(c.Peers)
+	return s, err
+}
+
+// storePolicy adds a policy to the node's configuration. It never changes an existing policy, other
+// than to add pinned peers to the invitation's.
+func (m *member) storePolicy(want node.Policy) error {
+	path, has := m.configPath(), m.config.Policy
+	asked := has
+	if want.Peers == "" {
+		asked.Peers = "" // a restart need not repeat --peers
+	}
+	if asked == want {
+		return nil
+	}
+	old, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	text, invited := string(old), "\n"+policyLine(m.policy())
+	switch {
+	case yamlfile.Position(path, "policy") == path: // the file has no policy
+		text += "\n# The protection that the invitation promised. The node refuses weaker jobs.\n" +
+			policyLine(want)
+	case strings.Contains(text, invited):
+		text = strings.Replace(text, invited, "\n"+policyLine(want), 1)
+	case want.Peers != "" && want.Peers != has.Peers:
+		return usererr.WithHint(fmt.Errorf("--peers: %s has another policy", path),
+			"set policy.peers in that file, and omit --peers")
+	default:
+		m.progress.printf("choir: warning: the node keeps the policy in %s, which differs from the "+
+			"invitation's terms", path)
+		return nil
+	}
+	if err := seal.WriteFile(path, []byte(text)); err != nil {
+		return err
+	}
+	m.config, err = localnode.ReadConfig(path)
+	return err
+}
+
+// explainPinning prints the line that the other owners need in order to pin this node.
+func (m *member) explainPinning(ctx context.Context) error {
+	if m.config.Policy.Peers == "" {
+		return nil
+	}
+	status, err := localnode.Status(ctx, m.t, m.config)
+	if err != nil {
+		return err
+	}
+	m.progress.printf("Send this line to the other owners directly, not through the organiser:\n"+
+		"  %s %s\nThe node trains only when their lines are in %s.", status.Fingerprint, m.Name,
+		m.config.Policy.Peers)
+	return nil
+}

@@ -1,0 +1,128 @@
+package upcmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/usererr"
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+)
+
+// invitedSchemaFile is the local copy of the invitation's schema. It is not called schema.yaml,
+// because the user may already have a file of that name in the directory. The copies for further
+// jobs have the job's name as a prefix.
+const invitedSchemaFile = "invited-schema.yaml"
+
+// importedFile lists the digests of the data files that choir join has imported. It is in the
+// node's data directory.
+const importedFile = "joined-files"
+
+// fillTables applies the invitation's schemas if they have not been applied yet, and imports the
+// data file.
+func (c *JoinCommand) fillTables(ctx context.Context, m *member) error {
+	flag := localnode.Flag{Config: m.configPath()}
+	for i, j := range m.jobs() {
+		name := invitedSchemaFile
+		if i > 0 {
+			name = j.Job + "-" + name
+		}
+		path, pending := filepath.Join(m.dir, name), filepath.Join(m.dir, "pending-"+name)
+		if had, _ := os.ReadFile(path); string(had) == j.Schema {
+			continue
+		}
+		if err := seal.WriteFile(pending, []byte(j.Schema)); err != nil {
+			return err
+		}
+		if err := setSchema(ctx, m.t, flag, pending, c.dialect(j.Dialect)); err != nil {
+			return err
+		}
+		if err := osfile.Rename(pending, path); err != nil {
+			return err
+		}
+	}
+	if c.File == "" {
+		return nil
+	}
+	return c.importOnce(ctx, m)
+}
+
+// importOnce imports the data file unless an earlier start did. Importing it again would undo later
+// changes to its rows.
+func (c *JoinCommand) importOnce(ctx context.Context, m *member) error {
+	if info, err := os.Stat(c.File); err != nil || !info.Mode().IsRegular() {
+		return c.importFile(ctx, m, c.Flags) // a pipe can be read only once
+	}
+	digest, err := digestOf(c.File)
+	if err != nil {
+		return usererr.FileError("data file", err)
+	}
+	record := filepath.Join(m.config.Dir, importedFile)
+	imported, _ := os.ReadFile(record) // the first start has no record
+	if strings.Contains(string(imported), digest) {
+		m.progress.printf("%s was imported at an earlier start; to import it again, use choir data "+
+			"import", c.File)
+		return nil
+	}
+	flags := c.Flags
+	if imported == nil && m.Dialect.String() == "" {
+		flags = c.detectFormat(m)
+	}
+	if err := c.importFile(ctx, m, flags); err != nil {
+		return err
+	}
+	return seal.WriteFile(record, append(imported, digest+"\n"...))
+}
+
+// detectFormat returns the user's format options together with those that a draft would detect.
+func (c *JoinCommand) detectFormat(m *member) rowsfile.Flags {
+	fitted, err := rowsfile.DraftShared(&cli.Terminal{Err: io.Discard},
+		[]shopsfile.Shop{{File: c.File}}, rowsfile.SchemaSource{Flags: &c.Flags, Out: m.dir,
+			Schema: filepath.Join(m.dir, invitedSchemaFile)})
+	if err != nil {
+		return c.Flags // the import explains what is wrong with the file
+	}
+	return rowsfile.FlagsFor(fitted.Shops[0].Read)
+}
+
+func (c *JoinCommand) importFile(ctx context.Context, m *member, flags rowsfile.Flags) error {
+	m.progress.printf("importing %s", c.File)
+	rows := tableimport.Command{Flag: localnode.Flag{Config: m.configPath()}, File: c.File,
+		Flags: flags, RefuseOverlap: true}
+	err := rows.Run(ctx, stderrTerminal(m.t))
+	if errors.Is(err, store.ErrOverlap) {
+		return usererr.WithHint(err, "nothing was imported; run choir join without the data file, and "+
+			"check the earlier imports with choir data list")
+	}
+	return err
+}
+
+// dialect returns a copy of the invitation's format options (d). It clears every option that the
+// user has overridden with a flag, because the first import saves the flag's value in the node's
+// table instead.
+func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
+	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
+		d.Separator, d.Numbers = "", ""
+	}
+	if c.Positive != "" {
+		d.Negative = ""
+	}
+	for field, flag := range map[*string]string{&d.Dates: c.Dates, &d.Zone: c.Zone,
+		&d.Encoding: c.Encoding, &d.Missing: c.Missing, &d.Positive: c.Positive} {
+		if flag != "" {
+			*field = ""
+		}
+	}
+	return &d
+}

@@ -1,0 +1,165 @@
+package upcmd
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/job/mechanism"
+	"choir.example/internal/present/format"
+	"choir.example/node"
+)
+
+// terms holds what an owner agrees to by joining a job, apart from the columns in its schema.
+type terms struct {
+	Purpose       string            `json:"purpose"`
+	Privacy       mechanism.Privacy `json:"privacy"`
+	MinimumCohort uint32            `json:"minimum_cohort"`
+}
+
+// check validates terms from a file. t may be nil.
+func (t *terms) check() error {
+	if t == nil {
+		return nil
+	}
+	return mechanism.CheckMasks(t.Privacy)
+}
+
+func (t *terms) describeProtection() string {
+	var parts []string
+	if masks := mechanism.MasksOf(t.Privacy); masks.On {
+		parts = append(parts, fmt.Sprintf("secure aggregation: the coordinators see only sums of at "+
+			"least %d nodes", masks.LeastSum()))
+	}
+	if t.Privacy.Protects() {
+		parts = append(parts, "differential privacy: "+mechanism.Of(t.Privacy).Guarantee(t.Privacy))
+	}
+	return cmp.Or(strings.Join(parts, "; "), "none: rows stay here, but the coordinators see this "+
+		"node's updates, statistics and metrics")
+}
+
+// policy returns the strictest policy that allows all of the invitation's jobs. If they have no
+// protection in common, the result is zero, so that the node keeps reporting its live metrics.
+func (inv invitation) policy() (p node.Policy) {
+	if inv.Terms == nil {
+		return p
+	}
+	masks, cohort := mechanism.MasksOf(inv.Terms.Privacy), inv.Terms.MinimumCohort
+	user, private, ownNoise := inv.Terms.Privacy.User, true, true
+	var epsilon, delta float64
+	for _, j := range inv.jobs() {
+		t := cmp.Or(j.Terms, &terms{})
+		own := mechanism.MasksOf(t.Privacy)
+		masks.On, cohort = masks.On && own.On, min(cohort, t.MinimumCohort)
+		masks.HideAmong = min(masks.HideAmong, own.HideAmong)
+		masks.Colluders = min(masks.Colluders, own.Colluders)
+		private = private && t.Privacy.Protects() && t.Privacy.User == user
+		ownNoise = ownNoise && !mechanism.SharesNoise(t.Privacy)
+		epsilon, delta = epsilon+t.Privacy.Epsilon, max(delta, t.Privacy.Delta)
+	}
+	if masks.On {
+		p.Updates, p.HideAmong, p.MinimumCohort = mechanism.Masked, masks.HideAmong, cohort
+		p.Colluders = cmp.Or(mechanism.Colluders(masks.Colluders), mechanism.NoColluders)
+	}
+	if private {
+		p.Protect, p.User, p.MinimumCohort = mechanism.Example, user, cohort
+	}
+	// A node charges more than a job's stated epsilon for shared noise, so that limit would exclude it.
+	if private && ownNoise {
+		p.Epsilon, p.Delta = epsilon, delta
+	}
+	return p
+}
+
+// statement is an invitation's terms as choir join shows them.
+type statement struct {
+	Name   string         `json:"name"`
+	Jobs   []jobStatement `json:"jobs"`
+	Policy node.Policy    `json:"policy"`
+}
+
+type jobStatement struct {
+	Job           string   `json:"job"`
+	Purpose       string   `json:"purpose"`
+	Label         string   `json:"label"`
+	Inputs        []string `json:"inputs"`
+	OtherColumns  []string `json:"other_columns"` // stored, but not inputs of the model
+	Shareable     []string `json:"shareable"`     // columns whose new values the node proposes
+	Protection    string   `json:"protection"`
+	MinimumCohort uint32   `json:"minimum_cohort"` // 0 if the invitation does not state it
+}
+
+// statement derives what the owner reads from what the node applies, so the two cannot differ.
+func (inv invitation) statement() (statement, error) {
+	out := statement{Name: inv.Name, Policy: inv.policy()}
+	for _, j := range inv.jobs() {
+		table, err := j.table()
+		if err != nil {
+			return out, err
+		}
+		s := jobStatement{Job: j.Job, Label: table.Label, OtherColumns: []string{},
+			Shareable: []string{}}
+		if j.Terms != nil {
+			s.Purpose, s.MinimumCohort = j.Terms.Purpose, j.Terms.MinimumCohort
+			s.Protection = j.Terms.describeProtection()
+		}
+		for _, c := range table.Columns {
+			if !c.Feature() {
+				s.OtherColumns = append(s.OtherColumns, c.Name)
+			} else if c.Name != table.Label {
+				s.Inputs = append(s.Inputs, c.Name)
+			}
+			if c.Shareable && out.Policy == (node.Policy{}) {
+				s.Shareable = append(s.Shareable, c.Name)
+			}
+		}
+		out.Jobs = append(out.Jobs, s)
+	}
+	return out, nil
+}
+
+func (s statement) String() string {
+	var b strings.Builder
+	line := func(title, text string) {
+		fmt.Fprintf(&b, "  %-15s %s\n", title, format.OneLine(cmp.Or(text, "not stated")))
+	}
+	for _, j := range s.Jobs {
+		fmt.Fprintf(&b, "Terms for node %s in job %s:\n", s.Name, j.Job)
+		line("purpose", j.Purpose)
+		line("label", j.Label)
+		line("inputs", strings.Join(j.Inputs, ", "))
+		if len(j.OtherColumns) > 0 {
+			line("other columns", strings.Join(j.OtherColumns, ", ")+" (stored here, but not inputs)")
+		}
+		if len(j.Shareable) > 0 {
+			line("shareable", strings.Join(j.Shareable, ", ")+" (frequent new values are sent to the "+
+				"coordinators, and cannot be erased from their log)")
+		}
+		line("protection", j.Protection)
+		if j.MinimumCohort > 0 {
+			line("minimum cohort", format.Count(j.MinimumCohort, "node"))
+		}
+	}
+	if s.Policy == (node.Policy{}) {
+		b.WriteString("Joining stores no policy, so the node accepts any job of this federation.\n")
+		return b.String()
+	}
+	b.WriteString("Joining stores this policy, and the node then refuses weaker jobs:\n  " +
+		policyLine(s.Policy))
+	if s.Policy.Protect != "" && s.Policy.Epsilon == 0 {
+		b.WriteString("The policy does not limit epsilon, because shared noise relies on other nodes.\n")
+	}
+	if s.Policy.Updates != "" && s.Policy.Peers == "" {
+		b.WriteString("A dishonest organiser could still read this node's updates by enrolling nodes " +
+			"of its own.\nTo prevent that, pin the other parties' keys with --peers FILE; see " +
+			"docs/how-to/parties.md.\n")
+	}
+	return b.String()
+}
+
+// policyLine returns a policy as a line of a node's configuration file.
+func policyLine(p node.Policy) string {
+	text, _ := yamlfile.Inline(p) // cannot fail: a policy has only strings and finite numbers
+	return "policy: " + text + "\n"
+}

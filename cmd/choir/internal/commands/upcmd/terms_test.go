@@ -1,0 +1,71 @@
+package upcmd
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"choir.example/internal/job/mechanism"
+	"choir.example/node"
+)
+
+func invitationFor(privacy ...mechanism.Privacy) invitation {
+	var jobs []invitedJob
+	for i, p := range privacy {
+		jobs = append(jobs, invitedJob{Terms: &terms{Privacy: p, MinimumCohort: uint32(5 - i)}})
+	}
+	return invitation{Name: "east", invitedJob: jobs[0], MoreJobs: jobs[1:]}
+}
+
+func TestPolicyIsTheStrictestThatAllowsAllJobs(t *testing.T) {
+	masked := mechanism.Privacy{Updates: "masked"}
+	wider := mechanism.Privacy{Updates: "masked", HideAmong: 4, Colluders: mechanism.NoColluders}
+	private := mechanism.Privacy{Protect: "example", User: "u", Epsilon: 2, Delta: 1e-6}
+	for name, c := range map[string]struct {
+		inv  invitation
+		want node.Policy
+	}{
+		"no terms":         {},
+		"plain":            {inv: invitationFor(mechanism.Privacy{})},
+		"masked and plain": {inv: invitationFor(masked, mechanism.Privacy{})},
+		"masked": {invitationFor(masked),
+			node.Policy{Updates: "masked", HideAmong: 2, Colluders: 1, MinimumCohort: 5}},
+		"two masked": {invitationFor(masked, wider), node.Policy{Updates: "masked", HideAmong: 2,
+			Colluders: mechanism.NoColluders, MinimumCohort: 4}},
+		"two private": {invitationFor(private, private),
+			node.Policy{Protect: "example", User: "u", Epsilon: 4, Delta: 1e-6, MinimumCohort: 4}},
+	} {
+		m := &member{invitation: c.inv, dir: t.TempDir(), progress: &progress{w: io.Discard}}
+		m.Name = "east"
+		if err := m.prepareFolder(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := m.storePolicy(c.inv.policy()); err != nil || m.config.Policy != c.want {
+			t.Errorf("%s: stored %+v, %v; want %+v", name, m.config.Policy, err, c.want)
+		}
+	}
+}
+
+func TestLaterJoinsAddPinsButNeverWeakenThePolicy(t *testing.T) {
+	var said strings.Builder
+	m := &member{invitation: invitationFor(mechanism.Privacy{Updates: "masked"}), dir: t.TempDir(),
+		progress: &progress{w: &said}}
+	if err := m.prepareFolder(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	pinned := m.policy()
+	pinned.Peers = m.dir + string(os.PathSeparator) + "peers.txt"
+	for _, p := range []node.Policy{m.policy(), pinned, m.policy()} {
+		if err := m.storePolicy(p); err != nil || said.Len() > 0 {
+			t.Fatalf("%v, %s", err, &said)
+		}
+	}
+	m.invitation = invitationFor(mechanism.Privacy{})
+	if err := m.storePolicy(m.policy()); err != nil || m.config.Policy != pinned {
+		t.Errorf("after a plain invitation, the policy is %+v, %v", m.config.Policy, err)
+	}
+	if !strings.Contains(said.String(), "keeps the policy") {
+		t.Errorf("printed %q", &said)
+	}
+}

@@ -1,0 +1,148 @@
+package merge
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+)
+
+// mergeColumn merges the drafts' definitions of a column. It returns false if the merged schema
+// ignores the column.
+func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) {
+	if len(c.uses) == 0 {
+		return out, false
+	}
+	// A column that identifies customers or orders for one party is an input for none.
+	uses := preferring(c.uses, func(u use) bool { return u.Owner })
+	uses = preferring(uses, func(u use) bool { return u.Kind == schemas.Key })
+	out = uses[0].Column
+	out.Name, out.Aliases = c.names[0], append([]string(nil), c.names[1:]...)
+	if out.Feature() && !m.isInput(c) {
+		return schemas.Column{Name: out.Name, Aliases: out.Aliases, Kind: schemas.Key, Key: true}, key
+	}
+	for _, u := range uses[1:] {
+		if !m.unifyKinds(&out, &u, uses[0]) {
+			return out, false
+		}
+		m.combine(&out, u)
+	}
+	inAll := len(uses) == len(m.drafts)
+	out.Required, out.Shareable = out.Required && inAll, out.Shareable && inAll
+	out.Key, out.Open = key, out.Open && !key
+	out.Group = slices.ContainsFunc(c.uses, func(u use) bool { return u.Group })
+	out.Inherit = out.Inherit && !out.Group
+	return out, out.Kind != schemas.Key || out.Key || out.Group
+}
+
+// preferring returns the definitions that satisfy a condition, or all of them if none does.
+func preferring(uses []use, condition func(use) bool) []use {
+	if !slices.ContainsFunc(uses, condition) {
+		return uses
+	}
+	return slices.DeleteFunc(slices.Clone(uses), func(u use) bool { return !condition(u) })
+}
+
+// isInput decides whether to use a column that is an input in at least one draft. A party may have
+// ignored it because it holds personal data or reveals the label, so one objection suffices.
+func (m *merger) isInput(c *column) bool {
+	name := c.names[0]
+	kept := slices.ContainsFunc(m.Keep, func(kept string) bool { return m.find(kept) == c })
+	if c.ignoredBy != nil && !kept {
+		m.warn("column %s is not an input, because it is ignored in %s; read the reason there, and "+
+			"pass --keep %[1]q to use it", name, strings.Join(c.ignoredBy, ", "))
+		return false
+	}
+	if lacking := m.lacking(c); lacking != "" && c.uses[0].Of == "" {
+		m.warn("column %s is missing from %s, whose rows will have no value for it; if it has another "+
+			"name there, add that name to its aliases", name, lacking)
+	}
+	return true
+}
+
+// unifyKinds gives out and u a common kind, or reports a conflict and returns false. The argument
+// first is the definition from which out started.
+func (m *merger) unifyKinds(out *schemas.Column, u *use, first use) bool {
+	if rule(out) == rule(&u.Column) {
+		return true
+	}
+	const differs = "column %s is %s in %s, but %s in %s"
+	args := []any{out.Name, rule(&first.Column), first.draft, rule(&u.Column), u.draft}
+	if out.Name == m.out.Label {
+		m.conflict("the label "+differs+"; all parties must draft it with the same flags, such as "+
+			"--positive", args...)
+		return false
+	}
+	if !generalise(out, u.Column) && !generalise(&u.Column, *out) {
+		m.conflict(differs, args...)
+		return false
+	}
+	if args[1] != args[3] {
+		m.warn(differs+"; it is read as %s", append(args, rule(out))...)
+	}
+	return true
+}
+
+// rule extends describe with the settings on which drafts must agree.
+func rule(c *schemas.Column) string {
+	switch {
+	case c.Filled:
+		return "true if filled"
+	case c.OneOf != nil:
+		return "true for listed values"
+	case c.Encoder != "":
+		return "a text for the encoder " + c.Encoder
+	case c.Keep:
+		return "a stored text"
+	}
+	return describe(c)
+}
+
+// generalise converts a category column to the kind of another column that can hold its values. A
+// small file often shows a few categories where a larger one shows numbers, ids or texts.
+func generalise(c *schemas.Column, to schemas.Column) bool {
+	switch {
+	case c.Kind != schemas.Category || c.Part != "":
+		return false
+	case to.Kind == schemas.Numeric && to.Duration == "":
+		for _, value := range c.Categories {
+			x, err := strconv.ParseFloat(value, 64)
+			if err != nil {
+				return false
+			}
+			to.Min, to.Max = min(to.Min, x), max(to.Max, x)
+		}
+	case to.Hashed, to.Kind == schemas.Text && !to.KeepsText():
+	default:
+		return false
+	}
+	to.Name, to.Aliases, to.Required, to.Inherit = c.Name, c.Aliases, c.Required, c.Inherit
+	*c = to
+	return true
+}
+
+// combine adds a definition of the same kind to out.
+func (m *merger) combine(out *schemas.Column, u use) {
+	listed := len(out.Categories)
+	out.LongTail = out.LongTail || u.LongTail
+	widen(m.out, out, &u.Column)
+	if out.Name == m.out.Label && listed > 0 && len(out.Categories) == listed+len(u.Categories) {
+		m.warn("the label %s has no value in %s that an earlier draft lists; different words for the "+
+			"same outcome or item count as different ones", out.Name, u.draft)
+	}
+	if !slices.Equal(out.OneOf, u.OneOf) {
+		out.OneOf = appendNew(out.OneOf, u.OneOf)
+		m.warn("column %s is true for other values in %s; it is now true for %s", out.Name, u.draft,
+			schemas.QuotedList(out.OneOf))
+	}
+	out.Zone = cmp.Or(out.Zone, u.Zone)
+	if u.Zone != "" && u.Zone != out.Zone {
+		m.warn("the schema's time zone is %s; the party of %s must join with --zone %s", out.Zone,
+			u.draft, u.Zone)
+	}
+	out.Max, out.Length = max(out.Max, u.Max), max(out.Length, u.Length)
+	out.Open, out.Inherit = out.Open || u.Open, out.Inherit || u.Inherit
+	out.Required, out.Shareable = out.Required && u.Required, out.Shareable && u.Shareable
+}

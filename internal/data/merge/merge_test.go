@@ -1,0 +1,122 @@
+package merge
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/schemas"
+)
+
+// parse returns a schema with a boolean label y and a number x. The text holds its further columns
+// and, after a "|", its further keys.
+func parse(t *testing.T, text string) *schemas.Schema {
+	t.Helper()
+	columns, keys, _ := strings.Cut(text, "|")
+	if !strings.Contains(keys, "label:") {
+		keys = "label: y, " + keys
+	}
+	text = fmt.Sprintf("{name: t, unit: row, grow: true, columns: [{name: y, kind: boolean}, "+
+		"{name: x, kind: numeric, max: 1}, %s], %s}", columns, keys)
+	s := &schemas.Schema{}
+	if err := yamlfile.Decode("schema", []byte(text), s); err != nil {
+		t.Fatal(err)
+	}
+	s.Complete()
+	if err := s.Validate(); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestDrafts(t *testing.T) {
+	const number, flag = "{name: c, kind: numeric, max: 5}", "{name: c, kind: boolean}"
+	for name, c := range map[string]struct {
+		a, b    string
+		options Options
+		want    string // "conflict" if the merge must fail
+		message string // part of the warnings or the error
+	}{
+		"union of lists": {a: "{name: c, kind: category, categories: [Red, blue], shareable: true}",
+			b:    "{name: c, kind: category, categories: [green, red], open: true, shareable: true}",
+			want: "{name: c, kind: category, categories: [Red, blue, green], open: true, shareable: true}"},
+		"shareable needs every party": {a: "{name: c, kind: category, categories: [a], shareable: true}",
+			b:    "{name: c, kind: category, categories: [a]}",
+			want: "{name: c, kind: category, categories: [a]}"},
+		"widest range": {a: "{name: c, kind: numeric, max: 90, longTail: true, required: true}",
+			b:    "{name: C, kind: numeric, min: -2, max: 7}",
+			want: "{name: c, kind: numeric, min: -2, max: 90, aliases: [C]}"},
+		"codes and numbers": {a: `{name: c, kind: category, categories: ["1", "9"]}`, b: number,
+			want: "{name: c, kind: numeric, max: 9}", message: "it is read as a number"},
+		"a hashed id hides the list": {a: "{name: c, kind: id, hashed: true, max: 99}",
+			b:    "{name: c, kind: category, categories: [a]}",
+			want: "{name: c, kind: id, hashed: true, max: 99}", message: "read as a hashed id"},
+		"kinds conflict": {a: number, b: flag, want: "conflict",
+			message: "column c is a number in a, but a boolean in b"},
+		"ignoring a conflict": {a: number, b: flag, options: Options{Ignore: []string{"c"}},
+			want: "|ignore: [c]"},
+		"one party ignores": {a: number, b: "|ignore: [c]", want: "|ignore: [c]",
+			message: "ignored in b"},
+		"kept":           {a: number, b: "|ignore: [c]", options: Options{Keep: []string{"c"}}, want: number},
+		"unknown option": {options: Options{Keep: []string{"z"}}, want: "conflict", message: "--keep"},
+		"one party lacks": {b: "{name: c, kind: boolean, required: true}", want: flag,
+			message: "missing from a"},
+		"labels differ": {b: "|label: x", want: "conflict", message: "label is y in a, but x in b"},
+		"label kinds differ": {a: number + "|label: c",
+			b: `{name: c, kind: category, categories: ["1", "2"]}|label: c`, want: "conflict",
+			message: "the label column c"},
+		"an owner is no input": {a: "{name: c, kind: category, categories: [ann]}",
+			b: "{name: c, owner: true}", want: "{name: c, owner: true}"},
+		"owners differ": {a: "{name: c, owner: true}|ignore: [d]",
+			b: "{name: d, owner: true}|ignore: [c]", want: "conflict", message: "same --owner"},
+		"owner is absent": {a: "{name: c, owner: true}", want: "conflict", message: "missing from b"},
+		"union of keys": {a: "{name: o, key: true}|ignore: [l]",
+			b:    "{name: o, key: true, group: true}, {name: l, key: true}",
+			want: "{name: o, key: true, group: true}, {name: l, key: true}"},
+		"one party has no key": {a: "{name: o, key: true}", b: "|ignore: [o]", want: "|ignore: [o]",
+			message: "no key, because b has none"},
+		"time": {a: "{name: at, kind: time}|labelDelay: 2d",
+			b:       "{name: AT, kind: time}, {name: h, of: AT, part: hour}|labelDelay: 10d",
+			want:    "{name: at, kind: time, aliases: [AT]}, {name: h, of: at, part: hour}|labelDelay: 10d",
+			message: "all parties use 10d"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b := parse(t, c.a), parse(t, c.b)
+			c.options.Name, c.options.SameName = "t", strings.EqualFold
+			got, warnings, err := Drafts([]Source{{"a", a}, {"b", b}}, c.options)
+			said := strings.Join(warnings, "\n")
+			switch {
+			case (err != nil) != (c.want == "conflict"):
+				t.Fatalf("error %v, want %s", err, c.want)
+			case err != nil:
+				said = err.Error()
+			case got.Digest() != parse(t, c.want).Digest():
+				t.Errorf("got %s, want %s", got.Encode(), c.want)
+			}
+			if !strings.Contains(said, c.message) || c.message == "" && said != "" {
+				t.Errorf("reported %q, want %q", said, c.message)
+			}
+			if a.Digest() != parse(t, c.a).Digest() || b.Digest() != parse(t, c.b).Digest() {
+				t.Error("the merge modified a draft")
+			}
+		})
+	}
+}
+
+func TestExtendKeepsPositionsAndWidensHistories(t *testing.T) {
+	log := func(items string, n int) *schemas.Schema {
+		return parse(t, fmt.Sprintf("{name: i, kind: id, categories: [%s], required: true}, "+
+			"{name: u, owner: true, required: true}, {name: at, kind: time, required: true}, "+
+			"{name: h, kind: sequence, of: i, by: u, length: 5, max: %d}|label: i", items, n))
+	}
+	base := log("b, a", 2)
+	got, err := Extend(base, Source{"north", log("a, c", 2)}, Source{"south", log("d, c", 2)})
+	if err != nil || got.Digest() != log("b, a, c, d", 4).Digest() || !got.Covers(base) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	_, err = Extend(base, Source{"west", parse(t, "{name: i, kind: boolean}")})
+	if err == nil || !strings.Contains(err.Error(), "in west it is a boolean") {
+		t.Errorf("a conflict gives %v", err)
+	}
+}
