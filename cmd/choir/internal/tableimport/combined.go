@@ -43,6 +43,7 @@ func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err erro
 		return c.importWhole(ctx, t)
 	case err != nil:
 		for _, one := range each {
+			one.likelyTables = each[0].likelyTables
 			one.recordRejectionAtNode(ctx, t, importlog.KindOf(err))
 		}
 		return importHint(TableHint(err))
@@ -149,11 +150,30 @@ func (c *Command) nodeReadOptions(
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	// Discard the notes about the choice of table, because the import itself will print them.
 	quiet := &cli.Terminal{Out: io.Discard, Err: io.Discard}
-	if _, schema, err = c.chooseTable(ctx, quiet, newDryRunData(h)); err != nil {
+	one := *c
+	if one.Table, err = c.tableForCounting(ctx, quiet, h, src); err != nil {
+		return nil, src, err
+	}
+	if _, schema, err = one.chooseTable(ctx, quiet, newDryRunData(h)); err != nil {
 		return nil, src, err
 	}
 	src, err = withStoredDialect(ctx, h, schema.Name, src)
 	return schema, src, err
+}
+
+// tableForCounting returns the name of one table that will receive the file.
+func (c *Command) tableForCounting(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, src node.Source,
+) (string, error) {
+	all, err := h.Tables(ctx)
+	if err != nil || !c.needsMatching(all) {
+		return c.Table, err
+	}
+	names, err := c.matchTables(ctx, t, h, all, nil, src)
+	if err != nil {
+		return "", err
+	}
+	return names[0], nil
 }
 
 func (c *Command) countValues(

@@ -33,6 +33,8 @@ type Command struct {
 	Format string `help:"File format: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected. Parquet and .xlsx are always detected." enum:"idx,csv,jsonl,text," default:""`
 	Schema string `help:"Schema file (YAML or JSON) that describes the columns. The schema's name selects the table, which is created if it does not exist." placeholder:"FILE" type:"path"`
 	TableFlag
+	AllTables bool `help:"Import the file into every table whose columns it has, such as one table for each label."`
+
 	Part   string `help:"Put all rows into one split: train, validation or held. Default: divide the rows according to --shares." enum:"train,validation,held," default:""`
 	Shares string `help:"Percentages of rows for train/validation/held. Default: 80/20/0." placeholder:"N/N/N"`
 	Labels string `help:"The IDX file of labels. FILE is then the IDX file of images." placeholder:"FILE" type:"path"`
@@ -46,9 +48,15 @@ type Command struct {
 	// applies even if the node has no privacy policy.
 	RefuseOverlap bool `kong:"-"`
 
+	// PositiveTable, if set, is the only matching table to which the Positive option applies.
+	PositiveTable string `kong:"-"`
+
 	Filter *readers.Filter `kong:"-"` // selects the rows to import; nil imports all rows
 
 	combined *shopsfile.File // set if the file may have the rows of several shops
+	// likelyTables holds the tables that the file seems to be meant for, if no flag names one. They
+	// record a rejection.
+	likelyTables []string
 }
 
 // Help returns the detailed help text.
@@ -78,6 +86,10 @@ the paths in a column named image. The schema sets the image size, such as image
 The rows go to the table that --table or the schema names. If both are given, --table takes
 precedence, and a newly drafted schema only adds its categories, ranges and aliases to the table's
 schema. Text from a pipe must end with a line break, so that a truncated export is rejected.
+
+With neither, the rows go to the table whose columns the file has. If several tables match, choose
+one with --table, or pass --all-tables. Each table then accepts or rejects the file on its own, and
+-o json prints one object per table.
 
 The command also works while the node is running. Without --config, it uses the first node that
 enrolled with this context, and prints the node's name.
@@ -157,6 +169,8 @@ func (c *Command) source() (node.Source, error) {
 	switch {
 	case err != nil:
 		return src, err
+	case c.AllTables && c.Table+c.Schema != "":
+		return src, usererr.Usage("--all-tables cannot be used with --table or --schema", "")
 	case c.Part != "" && c.Shares != "":
 		return src, usererr.Usage("--part and --shares cannot be used together",
 			"--part puts all rows into one split; omit one of the two flags")
@@ -197,12 +211,11 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 	if err != nil {
 		return err
 	}
-	var file io.ReadSeekCloser // nil for a directory
-	if c.Labels != "" || !rowsfile.IsFolder(c.File) {
-		if file, src.Size, err = rowsfile.OpenOrPipe(ctx, c.File); err != nil {
-			c.recordUnreadable(ctx, t)
-			return err
-		}
+	file, err := c.open(ctx, &src)
+	if err != nil {
+		c.recordUnreadable(ctx, t)
+		return err
+	} else if file != nil {
 		defer file.Close()
 	}
 	h, done, err := c.OpenData(ctx, t)
@@ -214,6 +227,29 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 	before, err := h.Tables(ctx)
 	if err != nil {
 		return err
+	}
+	if c.needsMatching(before) {
+		return c.importMatching(ctx, t, h, before, file, src)
+	}
+	return c.importToTable(ctx, t, h, before, file, src)
+}
+
+// open opens the file and sets its size in src. It returns nil for a directory.
+func (c *Command) open(ctx context.Context, src *node.Source) (file io.ReadSeekCloser, err error) {
+	if c.Labels != "" || !rowsfile.IsFolder(c.File) {
+		file, src.Size, err = rowsfile.OpenOrPipe(ctx, c.File)
+	}
+	return file, err
+}
+
+// importToTable imports the file into the table that the flags select. `before` lists the node's
+// tables.
+func (c *Command) importToTable(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, before []store.Table,
+	file io.ReadSeeker, src node.Source,
+) error {
+	if c.PositiveTable != "" && c.Table != "" && c.Table != c.PositiveTable {
+		src.CSV.Positive = ""
 	}
 	if c.DryRun {
 		h = newDryRunData(h)
@@ -302,7 +338,7 @@ func (c *Command) report(
 	// The tables are listed only to improve the message. An error is ignored, because the import
 	// has already succeeded.
 	all, _ := h.Tables(ctx)
-	if slices.ContainsFunc(all,
+	if c.likelyTables != nil || slices.ContainsFunc(all,
 		func(t store.Table) bool { return t.Name != table && CountRows(t) > 0 }) {
 		where += ", table " + table
 	}

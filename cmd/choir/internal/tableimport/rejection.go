@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
@@ -32,7 +33,15 @@ func (c *Command) recordRejection(ctx context.Context, h localnode.Data, kind im
 			kind = importlog.Unreadable
 		}
 	}
-	_ = h.WithTable(name).NoteRefusal(ctx, kind)
+	if h.WithTable(name).NoteRefusal(ctx, kind) == nil || name != "" {
+		return
+	}
+	tables, _ := h.Tables(ctx)
+	for _, table := range tables {
+		if slices.Contains(c.likelyTables, table.Name) || c.AllTables && c.likelyTables == nil {
+			_ = h.WithTable(table.Name).NoteRefusal(ctx, kind)
+		}
+	}
 }
 
 // recordUnreadable records the rejection of a file that cannot be opened.

@@ -18,7 +18,7 @@ import (
 
 // TableFlag defines the --table flag.
 type TableFlag struct {
-	Table string `help:"The table to use. Required if the node has several tables, unless a schema names the table." placeholder:"NAME"`
+	Table string `help:"The table to use. Required if the node has several tables, unless a schema or an imported file's columns identify it." placeholder:"NAME"`
 }
 
 // TableHint adds a hint to an error about the choice of a table.
