@@ -27,6 +27,8 @@ type Status struct {
 	Fingerprint string `json:"fingerprint"`
 	// Running is false if the status was read from the directory of a stopped node.
 	Running bool `json:"running"`
+	// URL is the address of the prediction server, such as http://127.0.0.1:8080.
+	URL string `json:"url,omitempty"`
 	// NotReady explains why a running node is not ready.
 	NotReady string `json:"not_ready,omitempty"`
 	// Coordinators lists the coordinators' addresses in the order in which the node tries them.
@@ -187,11 +189,23 @@ func (n *Node) Status() (*Status, error) {
 	if n.server != nil {
 		s.Models, s.Serving = n.server.InUse(), n.releases.Servings()
 	}
+	s.URL = n.predictionURL()
 	s.Mended = sealedfile.Repairs(n.cfg.Dir)
 	s.Jobs = jobContributions(s.Sent)
 	s.Masks, s.Masking = n.cfg.rules().MaskPolicy(n.id.Public()), n.sessions.Rounds()
 	s.Doing, s.Declined = n.worker.Progress.Status()
 	return s, err
+}
+
+// predictionURL returns the address on which the prediction server listens, or "" if there is none.
+func (n *Node) predictionURL() string {
+	switch {
+	case n.server == nil || n.server.Address() == "":
+		return ""
+	case n.cfg.Certificate != "":
+		return "https://" + n.server.Address()
+	}
+	return "http://" + n.server.Address()
 }
 
 // countRows returns the total number of rows in each split.

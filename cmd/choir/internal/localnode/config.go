@@ -220,6 +220,17 @@ func (f File) Config() node.Config {
 	return c
 }
 
+// URL returns the address of the prediction server, or "" if it is disabled.
+func (f File) URL() string {
+	switch {
+	case f.HTTP == "":
+		return ""
+	case f.Certificate != "":
+		return "https://" + f.HTTP
+	}
+	return "http://" + f.HTTP
+}
+
 // LimitMemory sets the Go runtime's soft memory limit from the node's memory setting, unless
 // GOMEMLIMIT is lower. The returned function restores the previous limit.
 func (f File) LimitMemory() (undo func()) {

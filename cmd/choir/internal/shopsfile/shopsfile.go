@@ -29,6 +29,8 @@ type File struct {
 	Ignore []string `yaml:"ignore"`
 	// nodes that are expected to join from other machines; choir up shows how to invite them
 	Parties []string `json:"-" yaml:"parties"`
+	// the job files, relative to shops.yaml; default: job.yaml
+	Jobs []string `json:"-" yaml:"jobs"`
 }
 
 // Shop is one shop's entry in shops.yaml.
@@ -59,6 +61,16 @@ func ReadFile(dir string) (File, error) {
 		if err := setting.CheckName(f.Parties[i]); err != nil {
 			return File{}, fmt.Errorf("%s: party %d: name %w", path, i+1, err)
 		}
+	}
+	if len(f.Jobs) == 0 {
+		f.Jobs = []string{Job}
+	}
+	for i, job := range f.Jobs {
+		if !filepath.IsLocal(job) {
+			return File{}, fmt.Errorf("%s: job file %q must be a relative path inside the directory",
+				path, job)
+		}
+		f.Jobs[i] = filepath.ToSlash(filepath.Clean(job))
 	}
 	seen := map[string]bool{}
 	for i := range f.Shops {

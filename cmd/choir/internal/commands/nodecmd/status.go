@@ -56,6 +56,7 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	s.URL = cmp.Or(s.URL, file.URL()) // stopped and older nodes report none
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, s)
 	}
@@ -130,6 +131,9 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintf(t.Out, "at %s, the node sent operators the trainer's error from round %d of job "+
 			"%s:\n  %s\n",
 			e.Time.Format(time.RFC3339), e.Round, e.Job, strings.Join(e.Lines, "\n  "))
+	}
+	if s.URL != "" {
+		fmt.Fprintln(t.Out, "prediction address:", s.URL)
 	}
 	if len(s.OnlyModels) > 0 {
 		fmt.Fprintln(t.Out, "downloads only releases of", strings.Join(s.OnlyModels, ", "))

@@ -32,7 +32,7 @@ const coordinatorConfigTemplate = `# Configuration of the coordinator, for choir
 name: c1
 cluster: %q
 dir: coordinator
-address: %q
+address: %s
 `
 
 // writeCoordinatorConfig writes the coordinator's configuration file if it does not exist.
@@ -62,7 +62,7 @@ func (d *deployment) writeCoordinatorConfig() error {
 		return err
 	}
 	return seal.WriteFile(d.folder.CoordinatorConfig(),
-		fmt.Appendf(nil, coordinatorConfigTemplate, cluster, address))
+		fmt.Appendf(nil, coordinatorConfigTemplate, cluster, automaticValue(address)))
 }
 
 // clusterName turns a directory name into a federation name, which follows the rules for host
@@ -107,7 +107,10 @@ func (d *deployment) bootstrap(cfg coordinator.Config, deps coordinator.Deps) er
 	// Clear the list of shops in the state file (up.json). This federation is new, so any listed
 	// shops belong to an earlier one.
 	if len(d.state.Shops) > 0 {
-		clear(d.state.Shops)
+		for _, r := range d.state.records() {
+			clear(r.Shops)
+		}
+		d.state.Joined = false
 		if err := d.saveState(); err != nil {
 			return err
 		}

@@ -78,11 +78,11 @@ func (d *deployment) startCoordinator(ctx context.Context, address, at string) e
 	return d.saveState()
 }
 
-// listenAsCoordinator opens the coordinator's port. If the port is in use and the federation has
-// never been opened to other machines, it picks a free port instead.
+// listenAsCoordinator opens the coordinator's port. If an automatic port is in use and the
+// federation has never been opened to other machines, it picks a free port instead.
 func (d *deployment) listenAsCoordinator(cfg *coordinator.Config) (net.Listener, error) {
 	if !d.state.Opened && cfg.Listen == "" {
-		l, moved, err := listen(cfg.Address)
+		l, moved, err := listen(d.folder.CoordinatorConfig(), cfg.Address)
 		if moved && err == nil {
 			cfg.Address = l.Addr().String()
 		}
@@ -151,8 +151,12 @@ func (d *deployment) finishAddressChange(
 		return fmt.Errorf("coordinator %s cannot move to %s; the address can change only if the "+
 			"federation has a single coordinator", cfg.Name, cfg.Address)
 	}
-	err = setKeys(d.folder.CoordinatorConfig(),
-		map[string]string{"address": cfg.Address, "listen": cfg.Listen})
+	if opened {
+		err = setKeys(d.folder.CoordinatorConfig(),
+			map[string]string{"address": cfg.Address, "listen": cfg.Listen})
+	} else {
+		err = saveMovedAddress(d.folder.CoordinatorConfig(), was, cfg.Address)
+	}
 	if err != nil {
 		return err
 	}

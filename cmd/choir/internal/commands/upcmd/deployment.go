@@ -11,11 +11,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
-	"choir.example/fedavg"
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
@@ -25,19 +22,12 @@ import (
 
 // deployment is the run-time state of the federation that choir up runs from one directory.
 type deployment struct {
-	t         *cli.Terminal
-	version   cli.Version
-	folder    upfolder.Folder
-	shopsFile shopsfile.File
-	shops     []*shop // all shops in shops.yaml, running or not
-	job       *jobfile.Submission
-	privacy   fedavg.Privacy // the privacy settings in job.yaml
-	// jobErr is set if the privacy settings in job.yaml conflict with the rest of that file. The
-	// job is then loaded without its privacy settings and is never submitted.
-	jobErr     error
-	jobOnDisk  appliedJob // name and digest of the job's current files
-	model      string     // name of the job's model
-	schema     *schemas.Schema
+	t          *cli.Terminal
+	version    cli.Version
+	folder     upfolder.Folder
+	shopsFile  shopsfile.File
+	shops      []*shop      // all shops in shops.yaml, running or not
+	jobs       []*folderJob // in the order of shops.yaml; set by readJobs
 	state      upState
 	supervisor supervisor
 	// signalStarted unblocks other choir commands that are waiting for choir up to start.

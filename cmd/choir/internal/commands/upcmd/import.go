@@ -30,15 +30,16 @@ import (
 // On the first start, a rejected file is a fatal error, because the first model should be trained
 // on all shops. On later starts it causes only a warning, because the other nodes must keep
 // serving.
-func (d *deployment) importRows(ctx context.Context, reimport []string) error {
+func (j *folderJob) importRows(ctx context.Context, reimport []string) error {
 	var refused, missing []string
-	first, loaded := d.state.Job.Name == "", 0
-	for _, s := range d.shops {
+	submitted := func(j *folderJob) bool { return j.record.Job.Name != "" }
+	first, loaded := !slices.ContainsFunc(j.jobs, submitted), 0
+	for _, s := range j.shops {
 		if !s.ready {
 			continue
 		}
-		first = first && !s.initial.trained
-		err := d.syncTable(ctx, s, slices.Contains(reimport, s.Name))
+		first = first && !j.initial[s.Name].trained
+		err := j.syncTable(ctx, s, slices.Contains(reimport, s.Name))
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -50,9 +51,9 @@ func (d *deployment) importRows(ctx context.Context, reimport []string) error {
 		default:
 			refused = append(refused, s.Name)
 		}
-		d.warn(fmt.Errorf("shop %s: %w", s.Name, err))
+		j.warn(fmt.Errorf("shop %s: %w", j.subject(s), err))
 	}
-	if err := d.warnAboutUnlistedValues(ctx, slices.Concat(refused, missing)); err != nil {
+	if err := j.warnAboutUnlistedValues(ctx, slices.Concat(refused, missing)); err != nil {
 		return err
 	}
 	if loaded == 0 {
@@ -61,7 +62,7 @@ func (d *deployment) importRows(ctx context.Context, reimport []string) error {
 	if len(refused) > 0 && first {
 		return usererr.WithHint(fmt.Errorf("could not import the rows of %s",
 			strings.Join(refused, ", ")),
-			"correct the file, or the shop's entry in "+d.folder.Path(shopsfile.Name)+
+			"correct the file, or the shop's entry in "+j.folder.Path(shopsfile.Name)+
 				"; then run the same command again. Format options go under the \"read\" key, as in read: "+
 				"{skip_bad: 10}")
 	}
@@ -70,24 +71,24 @@ func (d *deployment) importRows(ctx context.Context, reimport []string) error {
 
 // warnAboutHashedTexts warns about running nodes that store some texts only as hashes, which the
 // job's encoder cannot read.
-func (d *deployment) warnAboutHashedTexts() {
-	if !vectors.NeedsEncoder(d.schema) {
+func (j *folderJob) warnAboutHashedTexts() {
+	if !vectors.NeedsEncoder(j.schema) {
 		return
 	}
-	for _, s := range d.shops {
+	for _, s := range j.shops {
 		status := s.status()
 		if status == nil {
 			continue
 		}
 		for _, texts := range status.Texts {
-			if texts.Table != d.schema.Name || texts.HashedRows == 0 {
+			if texts.Table != j.schema.Name || texts.HashedRows == 0 {
 				continue
 			}
 			err := fmt.Errorf("node %s stores only hashes of the text of %s in %s; the encoder needs the "+
 				"original text",
 				s.Name, strings.Join(texts.HashedColumns, ", "), format.Count(texts.HashedRows, "row"))
-			d.warn(usererr.WithHint(err, fmt.Sprintf("import the files with those rows again%s: choir "+
-				"data import --node %s FILE", d.folderSuffix(), s.Name)))
+			j.warn(usererr.WithHint(err, fmt.Sprintf("import the files with those rows again%s: choir "+
+				"data import --node %s FILE", j.folderSuffix(), j.target(s))))
 		}
 	}
 }
@@ -96,13 +97,16 @@ func (d *deployment) warnAboutHashedTexts() {
 // shop. It reads each file once, with the format options of a shop whose import succeeded. A file
 // that passed this check at the previous start is checked again only if the file or shops.yaml has
 // changed.
-func (d *deployment) warnAboutUnlistedValues(ctx context.Context, failed []string) error {
-	listed, err := json.Marshal(d.shopsFile)
+func (j *folderJob) warnAboutUnlistedValues(ctx context.Context, failed []string) error {
+	if j != j.jobs[0] { // the result is the same for every table
+		return nil
+	}
+	listed, err := json.Marshal(j.shopsFile)
 	if err != nil {
 		return err
 	}
 	seen, checked := map[string]bool{}, []string(nil)
-	for _, s := range d.shops {
+	for _, s := range j.shops {
 		if s.Rows == nil || !s.ready || slices.Contains(failed, s.Name) || seen[s.File] {
 			continue
 		}
@@ -114,46 +118,47 @@ func (d *deployment) warnAboutUnlistedValues(ctx context.Context, failed []strin
 			continue
 		}
 		digest := fmt.Sprintf("%x", sha256.Sum256(append([]byte(file), listed...)))
-		if !slices.Contains(d.state.Checked, digest) {
+		if !slices.Contains(j.state.Checked, digest) {
 			var counts map[string]int
-			counts, err = d.importCommand(s, s.Read, s.Rows).CountValues(ctx, d.t)
-			err = cmp.Or(err, d.shopsFile.CheckUnlisted(s.File, counts))
+			counts, err = j.importCommand(s, j.readOptions(s), s.Rows).CountValues(ctx, j.t)
+			err = cmp.Or(err, j.shopsFile.CheckUnlisted(s.File, counts))
 		}
 		if err == nil {
 			checked = append(checked, digest)
 		} else if ctx.Err() == nil {
-			d.warn(err)
+			j.warn(err)
 		}
 	}
-	if slices.Equal(checked, d.state.Checked) {
+	if slices.Equal(checked, j.state.Checked) {
 		return nil
 	}
-	d.state.Checked = checked
-	return d.saveState()
+	j.state.Checked = checked
+	return j.saveState()
 }
 
 // syncTable brings one shop's table up to date.
-func (d *deployment) syncTable(ctx context.Context, s *shop, reimport bool) error {
-	schema, err := digestOf(d.job.SchemaFile)
-	if err != nil {
-		return err
-	}
-	had, err := d.reconcile(s, schema)
+func (j *folderJob) syncTable(ctx context.Context, s *shop, reimport bool) error {
+	schema := j.schemaDigest
+	had, err := j.reconcile(s, schema)
 	if err != nil {
 		return err
 	}
 	if had.Lost && !reimport {
-		d.warn(d.lostTableWarning(s))
+		j.warn(j.lostTableWarning(s))
 	}
 	if had.Schema != schema {
-		if err := setSchema(ctx, d.t, d.nodeFlag(s), d.job.SchemaFile, nil); err != nil {
-			return fmt.Errorf("cannot apply %s to the shop's table: %w", d.job.SchemaFile, err)
+		var table tableimport.TableFlag // if it is empty, a new table becomes the node's default
+		if len(j.tableJobs()) > 1 {
+			table.Table = j.schema.Name
+		}
+		if err := applySchema(ctx, j.t, j.nodeFlag(s), table, j.job.SchemaFile, nil); err != nil {
+			return fmt.Errorf("cannot apply %s to the shop's table: %w", j.job.SchemaFile, err)
 		}
 		if had.Schema != "" {
-			d.printf("applied the edited schema to node %s", s.Name)
+			j.printf("applied the edited schema to node %s", j.subject(s))
 		}
 		had.Schema = schema
-		if err := d.saveImportState(s, had); err != nil {
+		if err := j.saveImportState(s, had); err != nil {
 			return err
 		}
 	}
@@ -162,61 +167,62 @@ func (d *deployment) syncTable(ctx context.Context, s *shop, reimport bool) erro
 	if had.Lost && !reimport {
 		return nil
 	}
-	return d.importIfNew(ctx, s, had, reimport)
+	return j.importIfNew(ctx, s, had, reimport)
 }
 
 // importIfNew imports a shop's file if the file is known to be new. Importing an old file again
 // would undo later changes to its rows.
-func (d *deployment) importIfNew(
+func (j *folderJob) importIfNew(
 	ctx context.Context, s *shop, had importState, reimport bool,
 ) error {
 	file, err := digestOf(s.File)
 	rows := s.Rows.Digest(file)
+	read, initial := j.readOptions(s), j.initial[s.Name]
 	same := file == had.fileDigest()
 	switch {
 	case errors.Is(err, os.ErrNotExist) && had.Rows != "" && !reimport:
-		d.printf("node %s keeps its imported rows, although %s no longer exists", s.Name, s.File)
+		j.printf("node %s keeps its imported rows, although %s no longer exists", s.Name, s.File)
 		return nil
 	case errors.Is(err, os.ErrNotExist):
 		return usererr.WithHint(fmt.Errorf("read data file: %w", err),
 			fmt.Sprintf("put the file back, or correct its path in %s; then restart choir up",
-				d.folder.Path(shopsfile.Name)))
+				j.folder.Path(shopsfile.Name)))
 	case err != nil:
 		return usererr.FileError("data file", err)
-	case reimport, same && s.Read != had.Read && !s.initial.hasLaterImport(had.Rows):
-		err = d.importFile(ctx, s, had.optionsFor(file, s.Read), s.Rows)
+	case reimport, same && read != had.Read && !initial.hasLaterImport(had.Rows):
+		err = j.importFile(ctx, s, had.optionsFor(file, read), s.Rows)
 	case same:
-		return d.applyEdits(ctx, s, had)
-	case slices.Contains(s.initial.files, rows) && (had.Rows == unknownRows || s.Read == had.Read):
-		d.printf("node %s has already imported %s; use --reimport %[1]s to import it again",
-			s.Name, s.File)
+		return j.applyEdits(ctx, s, had)
+	case slices.Contains(initial.files, rows) && (had.Rows == unknownRows || read == had.Read):
+		j.printf("node %s has already imported %s; use --reimport %s to import it again",
+			s.Name, s.File, j.target(s))
 	case had.Rows == unknownRows:
-		d.warn(d.unknownFileWarning(s))
+		j.warn(j.unknownFileWarning(s))
 	default:
-		err = d.importFile(ctx, s, had.optionsFor(file, s.Read), s.Rows)
+		err = j.importFile(ctx, s, had.optionsFor(file, read), s.Rows)
 	}
 	if err != nil {
 		return err
 	}
-	had.Rows, had.Read, had.Lost = rows, s.Read, false
+	had.Rows, had.Read, had.Lost = rows, read, false
 	had.File, had.Imported = "", s.Rows
 	if s.Rows != nil {
 		had.File = file
 	}
-	return d.saveImportState(s, had)
+	return j.saveImportState(s, had)
 }
 
 // applyEdits handles a shop whose entry in shops.yaml has changed but whose data file has not. If
 // the shop's row filter lists new values, it imports the rows with those values. It does not import
 // the other rows again, because the node's copies of them may have been corrected in the meantime.
-func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) error {
+func (j *folderJob) applyEdits(ctx context.Context, s *shop, had importState) error {
 	now, old := had, had.Imported
-	now.Read = s.Read
+	now.Read = j.readOptions(s)
 	switch {
 	// The earlier import had no row filter, so the node already has all rows of the file.
 	case old == nil:
 	case s.Rows == nil || s.Rows.Column != old.Column:
-		d.warn(d.editedKeyWarning(s, "rows"))
+		j.warn(j.editedKeyWarning(s, "rows"))
 		now.Imported = s.Rows
 	default:
 		added := &readers.Filter{Column: old.Column}
@@ -225,28 +231,28 @@ func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) e
 		if len(added.Values) == 0 {
 			break
 		}
-		if err := d.importFile(ctx, s, s.Read, added); err != nil {
+		if err := j.importFile(ctx, s, j.readOptions(s), added); err != nil {
 			return err
 		}
 		now.Imported = &readers.Filter{Column: old.Column,
 			Values: slices.Concat(old.Values, added.Values)}
 	}
-	if s.Read != had.Read {
-		d.warn(d.editedKeyWarning(s, "read"))
+	if j.readOptions(s) != had.Read {
+		j.warn(j.editedKeyWarning(s, "read"))
 	}
 	if now == had {
 		return nil
 	}
-	return d.saveImportState(s, now)
+	return j.saveImportState(s, now)
 }
 
 // editedKeyWarning returns a warning that a setting in shops.yaml has changed, but that the change
 // does not affect the rows already stored.
-func (d *deployment) editedKeyWarning(s *shop, key string) error {
+func (j *folderJob) editedKeyWarning(s *shop, key string) error {
 	err := fmt.Errorf("shop %s: the %q setting has changed in %s, but %s was not imported "+
-		"again, because that could undo later imports", s.Name, key, shopsfile.Name, s.File)
+		"again, because that could undo later imports", j.subject(s), key, shopsfile.Name, s.File)
 	return usererr.WithHint(err, fmt.Sprintf("to import the file again, restart with: choir up %s "+
-		"--reimport %s; then repeat the later imports", cli.ShellQuote(d.dir()), s.Name))
+		"--reimport %s; then repeat the later imports", cli.ShellQuote(j.dir()), j.target(s)))
 }
 
 // hasLaterImport reports whether the table's most recent import was of some file other than the one
@@ -267,9 +273,9 @@ func (had importState) optionsFor(file string, read dialects.Options) dialects.O
 	return read
 }
 
-func (d *deployment) saveImportState(s *shop, now importState) error {
-	d.state.Shops[s.Name] = now
-	return d.saveState()
+func (j *folderJob) saveImportState(s *shop, now importState) error {
+	j.record.Shops[s.Name] = now
+	return j.saveState()
 }
 
 func (d *deployment) nodeFlag(s *shop) localnode.Flag {
@@ -277,25 +283,25 @@ func (d *deployment) nodeFlag(s *shop) localnode.Flag {
 }
 
 // importCommand returns a command that imports the rows of a shop's file that match a filter.
-func (d *deployment) importCommand(
+func (j *folderJob) importCommand(
 	s *shop, read dialects.Options, rows *readers.Filter,
 ) *tableimport.Command {
-	c := &tableimport.Command{Flag: d.nodeFlag(s), File: s.File, Format: read.Format,
+	c := &tableimport.Command{Flag: j.nodeFlag(s), File: s.File, Format: read.Format,
 		Flags: rowsfile.FlagsFor(read), Filter: rows, RefuseOverlap: true}
-	c.Table = d.schema.Name
+	c.Table = j.schema.Name
 	return c
 }
 
-func (d *deployment) importFile(
+func (j *folderJob) importFile(
 	ctx context.Context, s *shop, read dialects.Options, rows *readers.Filter,
 ) error {
-	err := d.importCommand(s, read, rows).Run(ctx, stderrTerminal(d.t))
+	err := j.importCommand(s, read, rows).Run(ctx, stderrTerminal(j.t))
 	if errors.Is(err, store.ErrOverlap) {
 		return usererr.WithHint(err, fmt.Sprintf("nothing was imported, because the table has no key "+
 			"and the overlapping rows would be duplicated. If the file replaces an earlier file: (1) find "+
 			"the earlier import's ID with choir data list --node %s; (2) run choir data delete --node "+
 			"%[1]s ID; (3) run choir data import --node %[1]s FILE",
-			s.Name))
+			j.target(s)))
 	}
 	return err
 }
@@ -308,16 +314,28 @@ func stderrTerminal(t *cli.Terminal) *cli.Terminal {
 }
 
 // setSchema applies the schema file at path to a node's table, as an import would. If the table is
-// empty and dialect is not nil, it also sets the table's format options.
+// empty and dialect is not nil, it also sets the table's format options. The table may have
+// the same columns as another, as the tables of two labels do.
 func setSchema(
 	ctx context.Context, t *cli.Terminal, flag localnode.Flag, path string, dialect *dialects.Dialect,
+) error {
+	schema, err := rowsfile.ReadTableSchema(path)
+	if err != nil {
+		return err
+	}
+	return applySchema(ctx, t, flag, tableimport.TableFlag{Table: schema.Name}, path, dialect)
+}
+
+func applySchema(
+	ctx context.Context, t *cli.Terminal, flag localnode.Flag, to tableimport.TableFlag, path string,
+	dialect *dialects.Dialect,
 ) (err error) {
 	h, done, err := flag.OpenData(ctx, t)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	table, schema, err := tableimport.TableFlag{}.SchemaOf(ctx, t, h, path, true)
+	table, schema, err := to.SchemaOf(ctx, t, h, path, true)
 	if err != nil || dialect == nil {
 		return err
 	}

@@ -55,10 +55,11 @@ func TestACheckedFileIsNotReadAgain(t *testing.T) {
 		}
 		var errorReply strings.Builder
 		d := &deployment{t: &cli.Terminal{Out: &errorReply, Err: &errorReply}, folder: ".",
-			schema:    &schemas.Schema{},
 			shopsFile: shopsfile.File{Shops: []shopsfile.Shop{north}, Ignore: c.ignore},
 			shops:     []*shop{{Shop: north, ready: true}}, state: upState{Checked: []string{checked}}}
-		if err := d.warnAboutUnlistedValues(t.Context(), nil); err != nil || (errorReply.Len() > 0) != c.read {
+		d.jobs = []*folderJob{{deployment: d, schema: &schemas.Schema{}}}
+		err := d.jobs[0].warnAboutUnlistedValues(t.Context(), nil)
+		if err != nil || (errorReply.Len() > 0) != c.read {
 			t.Errorf("%s: error %v, and it said %q", name, err, &errorReply)
 		}
 	}

@@ -30,7 +30,7 @@ const nodeConfigTemplate = `# Configuration of a shop's node, for choir %s or ch
 # docs/reference/configuration.md explains all keys.
 name: %q
 dir: %q
-http: %q
+http: %s
 `
 
 // writeNodeConfig writes a node's configuration file if it does not exist. The file's header names
@@ -44,18 +44,18 @@ func writeNodeConfig(path, by, name, dir string) error {
 		return err
 	}
 	return seal.WriteFile(path,
-		fmt.Appendf(nil, nodeConfigTemplate, by, names.Display(name), dir, address))
+		fmt.Appendf(nil, nodeConfigTemplate, by, names.Display(name), dir, automaticValue(address)))
 }
 
-// openNode opens a node and its HTTP port. If the port is in use, it picks a free one and saves it
-// in the configuration file.
+// openNode opens a node and its HTTP port. If an automatic port is in use, it picks a free one and
+// saves it in the configuration file.
 func openNode(
 	path string, file *localnode.File, deps node.Deps, stderr io.Writer,
 ) (n *node.Node, err error) {
 	moved, was := false, file.HTTP
 	if was != "" {
-		if deps.Listener, moved, err = listen(was); err != nil {
-			return nil, daemon.StartError(err)
+		if deps.Listener, moved, err = listen(path, was); err != nil {
+			return nil, err
 		}
 	}
 	if n, err = node.New(file.Config(), deps); err != nil {
@@ -68,7 +68,7 @@ func openNode(
 		return n, nil
 	}
 	file.HTTP = deps.Listener.Addr().String()
-	if err := setKeys(path, map[string]string{"http": file.HTTP}); err != nil {
+	if err := saveMovedAddress(path, was, file.HTTP); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
 	fmt.Fprintf(stderr, "node %s now listens on %s, because %s is in use\n", file.Name, file.HTTP, was)
@@ -176,10 +176,10 @@ func (d *deployment) prepareNode(ctx context.Context, s *shop) error {
 	// The node is opened here only to inspect it, so it must not listen on any port.
 	cfg.HTTP, cfg.GRPC, cfg.Health = "", "", ""
 	n, err := node.New(cfg, s.deps)
-	had := d.state.Shops[s.Name]
 	switch {
-	case errors.Is(err, node.ErrNotEnrolled) && had == importState{}:
-		if err := d.saveImportState(s, had); err != nil {
+	case errors.Is(err, node.ErrNotEnrolled) && !d.state.hasTable(s.Name):
+		d.state.Shops[s.Name] = importState{}
+		if err := d.saveState(); err != nil {
 			return err
 		}
 		return d.enrol(ctx, s)
@@ -193,7 +193,9 @@ func (d *deployment) prepareNode(ctx context.Context, s *shop) error {
 	}
 	// Ignore the error, which affects only parts of the status that are not used here.
 	status, _ := n.Status()
-	s.initial = contentsOf(n, status, d.schema.Name)
+	for _, j := range d.jobs {
+		j.initial[s.Name] = j.contentsOf(s, n, status)
+	}
 	if err := n.Close(); err != nil || clock.Now().Before(status.CertificateExpires) {
 		return err
 	}
@@ -252,10 +254,10 @@ func (d *deployment) enrol(ctx context.Context, s *shop) error {
 
 // servedRelease returns the release of the job's model that a shop's node serves, or 0 if it serves
 // none.
-func (d *deployment) servedRelease(s *shop) uint64 {
+func (j *folderJob) servedRelease(s *shop) uint64 {
 	if status := s.status(); status != nil {
 		for _, m := range status.Models {
-			if m.Name == d.model {
+			if m.Name == j.model {
 				return m.Version
 			}
 		}
@@ -264,9 +266,9 @@ func (d *deployment) servedRelease(s *shop) uint64 {
 }
 
 // nodesNotServing returns the names of the running nodes that do not serve the job's model.
-func (d *deployment) nodesNotServing() (names []string) {
-	for _, s := range d.runningShops() {
-		if d.servedRelease(s) == 0 {
+func (j *folderJob) nodesNotServing() (names []string) {
+	for _, s := range j.runningShops() {
+		if j.servedRelease(s) == 0 {
 			names = append(names, s.Name)
 		}
 	}

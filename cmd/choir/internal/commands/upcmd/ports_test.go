@@ -4,8 +4,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/coordinator"
 	"choir.example/internal/platform/sockets"
 )
@@ -44,7 +47,14 @@ func TestAnOpenedCoordinatorKeepsItsPort(t *testing.T) {
 	if _, err := d.listenAsCoordinator(&cfg); !sockets.IsInUse(err) {
 		t.Errorf("opened: error %v, address %s", err, cfg.Address)
 	}
-	d.state.Opened = false
+	d.state.Opened, d.folder = false, upfolder.Folder(t.TempDir())
+	if _, err := d.listenAsCoordinator(&cfg); !sockets.IsInUse(err) {
+		t.Errorf("written by the user: error %v, address %s", err, cfg.Address)
+	}
+	text := "address: " + automaticValue(cfg.Address)
+	if err := os.WriteFile(d.folder.CoordinatorConfig(), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	l, err := d.listenAsCoordinator(&cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -52,5 +62,39 @@ func TestAnOpenedCoordinatorKeepsItsPort(t *testing.T) {
 	defer l.Close()
 	if cfg.Address != l.Addr().String() || !isLoopback(cfg.Address) {
 		t.Errorf("it is at %s, and listens at %s", cfg.Address, l.Addr())
+	}
+}
+
+func TestOnlyAnAutomaticPortMoves(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "node.yaml")
+	if err := writeNodeConfig(path, "join", "east", "node"); err != nil {
+		t.Fatal(err)
+	}
+	var held []string
+	for i := range 3 { // the first call takes the port, and a moved port stays automatic
+		file, err := localnode.ReadConfig(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l, moved, err := listen(path, file.HTTP)
+		if err != nil || i > 0 && !moved {
+			t.Fatalf("call %d: moved %t, error %v", i, moved, err)
+		}
+		defer l.Close()
+		if port := l.Addr().(*net.TCPAddr).Port; port >= 32768 {
+			t.Errorf("port %d is ephemeral", port)
+		}
+		held = append(held, l.Addr().String())
+		if err := saveMovedAddress(path, file.HTTP, held[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	text, _ := os.ReadFile(path)
+	edited := strings.Replace(string(text), held[2], held[0], 1)
+	if err := os.WriteFile(path, []byte(edited), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := listen(path, held[0]); !strings.Contains(hintOf(err), path) {
+		t.Errorf("edited port: error %v", err)
 	}
 }

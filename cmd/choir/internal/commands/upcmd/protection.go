@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
@@ -57,19 +56,19 @@ func gapBetween(has, want fedavg.Privacy) protectionGap {
 	return protectionGap{}
 }
 
-func (d *deployment) requiresProtection() bool {
-	return d.privacy.Protects() || mechanism.MasksOf(d.privacy).On
+func (j *folderJob) requiresProtection() bool {
+	return j.privacy.Protects() || mechanism.MasksOf(j.privacy).On
 }
 
 // gapOf returns the protection that job.yaml specifies but the submitted job lacks. The status s
 // must come from GetJob.
-func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
+func (j *folderJob) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	has, err := jobspec.Settings(&choirv1.JobSpec{Name: s.Name, Algorithm: s.Algorithm})
 	if err != nil {
 		return protectionGap{}, err
 	}
-	gap := gapBetween(has.Privacy, d.privacy)
-	if s.Name == d.jobOnDisk.Name && d.state.Job == d.jobOnDisk && s.Update != nil &&
+	gap := gapBetween(has.Privacy, j.privacy)
+	if s.Name == j.jobOnDisk.Name && j.record.Job == j.jobOnDisk && s.Update != nil &&
 		s.Update.Waits == "" && !gap.needsNewJob {
 		// An update with the settings in job.yaml has already been submitted, and it takes effect
 		// before the job's next round. The job therefore lacks no privacy protection.
@@ -82,24 +81,24 @@ func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 // called early, so that such a job cannot start an overdue run.
 //
 // It gives up if the coordinators do not respond soon. That is safe, because no round can start
-// without a majority of the coordinators. Errors are ignored, because deployment.train tries again
+// without a majority of the coordinators. Errors are ignored, because folderJob.apply tries again
 // later and reports them.
-func (d *deployment) pauseBeforeStart(ctx context.Context) {
-	if d.state.Job == d.jobOnDisk || !d.requiresProtection() {
+func (j *folderJob) pauseBeforeStart(ctx context.Context) {
+	if j.record.Job == j.jobOnDisk || !j.requiresProtection() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if f, err := d.operatorClient(ctx); err == nil {
-		_ = d.pauseWeakerJobs(ctx, f)
+	if f, err := j.operatorClient(ctx); err == nil {
+		_ = j.pauseWeakerJobs(ctx, f)
 	}
 }
 
 // pauseWeakerJobs pauses jobs that have weaker privacy protection than job.yaml specifies. It
 // checks the job that job.yaml names now, the job that it named previously, and all recurring jobs
 // that train the same model.
-func (d *deployment) pauseWeakerJobs(ctx context.Context, f *client.Federation) error {
-	if !d.requiresProtection() {
+func (j *folderJob) pauseWeakerJobs(ctx context.Context, f *client.Federation) error {
+	if !j.requiresProtection() {
 		return nil
 	}
 	list, err := f.Operators().ListJobs(ctx, &choirv1.ListJobsRequest{})
@@ -107,9 +106,8 @@ func (d *deployment) pauseWeakerJobs(ctx context.Context, f *client.Federation) 
 		return client.Explain(err)
 	}
 	for _, listed := range list.Jobs {
-		switch listed.State {
-		case state.JobQueued, state.JobRunning, state.JobResting:
-			if err := d.pauseIfWeaker(ctx, f, listed.Name); err != nil {
+		if isActive(listed.State) {
+			if err := j.pauseIfWeaker(ctx, f, listed.Name); err != nil {
 				return usererr.WithHint(client.JobError(listed.Name, err), "job "+listed.Name+
 					" may still be training with weaker privacy protection; pause it with choir "+
 					"job pause "+listed.Name)
@@ -119,56 +117,61 @@ func (d *deployment) pauseWeakerJobs(ctx context.Context, f *client.Federation) 
 	return nil
 }
 
-func (d *deployment) pauseIfWeaker(ctx context.Context, f *client.Federation, name string) error {
+// isActive reports whether a job in the given state trains now or will train later.
+func isActive(s string) bool {
+	return s == state.JobQueued || s == state.JobRunning || s == state.JobResting
+}
+
+func (j *folderJob) pauseIfWeaker(ctx context.Context, f *client.Federation, name string) error {
 	s, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
 	if err != nil {
 		return err
 	}
-	if name != d.jobOnDisk.Name && name != d.state.Job.Name && s.Spec.GetModel() != d.model {
+	if name != j.jobOnDisk.Name && name != j.record.Job.Name && s.Spec.GetModel() != j.model {
 		return nil
 	}
-	gap, err := d.gapOf(s)
+	gap, err := j.gapOf(s)
 	if err != nil || gap.what == "" {
 		return err
 	}
 	_, err = f.Operators().ControlJob(ctx,
 		&choirv1.ControlJobRequest{Name: name, Action: state.ActionPause, ForProtection: true})
 	if err == nil {
-		d.printf("choir: warning: paused job %s, because it lacks the %s that %s specifies; nodes keep "+
-			"serving the job's last release", name, gap.what, shopsfile.Job)
+		j.printf("choir: warning: paused job %s, because it lacks the %s that %s specifies; nodes keep "+
+			"serving the job's last release", name, gap.what, j.file)
 	}
 	return err
 }
 
 // newJobError returns the error for protection that cannot be added to an existing job.
-func (d *deployment) newJobError(gap protectionGap) error {
+func (j *folderJob) newJobError(gap protectionGap) error {
 	err := fmt.Errorf("job %s has already started, so it cannot switch to %s",
-		d.jobOnDisk.Name, gap.what)
+		j.jobOnDisk.Name, gap.what)
 	return usererr.WithHint(err, fmt.Sprintf("set %s in %s, and restart choir up; %s",
-		d.newJobKeys(),
-		shopsfile.Job, d.revertHint()))
+		j.newJobKeys(),
+		j.file, j.revertHint()))
 }
 
 // invalidProtectionError returns the error for a job.yaml whose privacy settings conflict with its
 // other settings.
-func (d *deployment) invalidProtectionError() error {
-	steps := cmp.Or(hintOf(d.jobErr), "correct the file")
-	if d.privacy.Protects() && d.job.Spec.EveryMs > 0 {
+func (j *folderJob) invalidProtectionError() error {
+	steps := cmp.Or(hintOf(j.jobErr), "correct the file")
+	if j.privacy.Protects() && j.job.Spec.EveryMs > 0 {
 		steps = "a recurring private job needs two settings: (1) a window, such as window: 30d; (2) a " +
 			"file of public rows under the validation key. Alternatively, remove the \"every\" key; the " +
 			"job then trains once and needs neither setting"
 	}
-	if d.privacy.Protects() && d.jobOnDisk.Name == d.state.Job.Name {
-		steps += ". The job must also be submitted under a new name: set " + d.newJobKeys()
+	if j.privacy.Protects() && j.jobOnDisk.Name == j.record.Job.Name {
+		steps += ". The job must also be submitted under a new name: set " + j.newJobKeys()
 	}
-	return usererr.WithHint(d.jobErr, steps+". Then restart choir up; "+d.revertHint())
+	return usererr.WithHint(j.jobErr, steps+". Then restart choir up; "+j.revertHint())
 }
 
-func (d *deployment) newJobKeys() string {
-	return fmt.Sprintf("name: %s-private and model: %s", names.Display(d.jobOnDisk.Name), d.model)
+func (j *folderJob) newJobKeys() string {
+	return fmt.Sprintf("name: %s-private and model: %s", names.Display(j.jobOnDisk.Name), j.model)
 }
 
-func (d *deployment) revertHint() string {
+func (j *folderJob) revertHint() string {
 	return "to continue as before, undo the edit and run choir job resume " +
-		cmp.Or(d.state.Job.Name, d.jobOnDisk.Name)
+		cmp.Or(j.record.Job.Name, j.jobOnDisk.Name)
 }

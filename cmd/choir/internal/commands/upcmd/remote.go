@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/coordinatorfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/usererr"
 )
 
@@ -60,5 +62,46 @@ func (d *deployment) awaitedParties(ctx context.Context) []string {
 // problem with a job must then not stop choir up.
 func (d *deployment) isInUse(ctx context.Context) bool {
 	members, _ := d.remoteNodes(ctx)
-	return len(members) > 0 || len(d.nodesNotServing()) < len(d.runningShops())
+	return len(members) > 0 || slices.ContainsFunc(d.jobs,
+		func(j *folderJob) bool { return len(j.nodesNotServing()) < len(d.runningShops()) })
+}
+
+// raiseCohortOnJoin waits for a second node, and then ends the automatic minimum_cohort: 1 of a
+// single shop. Otherwise a round could publish a model of the newcomer's update alone.
+func (d *deployment) raiseCohortOnJoin(ctx context.Context) error {
+	single := slices.DeleteFunc(slices.Clone(d.jobs),
+		func(j *folderJob) bool { return !j.hasSingleNode() })
+	if len(single) == 0 {
+		return nil
+	}
+	for {
+		if members, _ := d.remoteNodes(ctx); len(members) > 0 {
+			break
+		}
+		if pause.For(ctx, time.Second) != nil {
+			return nil
+		}
+	}
+	d.state.Joined = true
+	if err := d.saveState(); err != nil {
+		d.warn(err)
+	}
+	for _, j := range single {
+		if err := j.raiseCohort(ctx); err != nil && ctx.Err() == nil {
+			d.warn(fmt.Errorf("another node has joined, but job %s may still have minimum_cohort: 1: %w",
+				j.jobOnDisk.Name, err))
+		}
+	}
+	return nil
+}
+
+func (j *folderJob) raiseCohort(ctx context.Context) error {
+	started := j.jobOnDisk
+	if err := j.readJob(ctx); err != nil {
+		return err
+	}
+	if !j.jobOnDisk.sameFiles(started) {
+		return usererr.WithHint(fmt.Errorf("%s or its schema was edited", j.file), "restart choir up")
+	}
+	return j.apply(ctx, j.operator)
 }

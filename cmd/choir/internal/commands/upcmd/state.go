@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
@@ -29,12 +31,46 @@ type upState struct {
 	// Opened is true if choir up has ever been run with --address, which lets other machines
 	// connect. The coordinator's port must not change after that, because those machines may depend
 	// on it.
-	Opened bool                   `json:"opened,omitempty"`
-	Shops  map[string]importState `json:"shops"`
-	Job    appliedJob             `json:"job"`
+	Opened bool `json:"opened,omitempty"`
+	// Joined is true once a node outside this directory has enrolled in a single shop's federation.
+	Joined bool `json:"joined,omitempty"`
+	// The embedded record is that of job.yaml. Jobs has those of the other job files, by path.
+	jobRecord
+	Jobs map[string]*jobRecord `json:"jobs,omitempty"`
 	// `Checked` lists the data files that are shared by several shops and have passed the check
 	// that every row belongs to a shop. Each entry is a digest of the data file and shops.yaml.
 	Checked []string `json:"checked,omitempty"`
+}
+
+// jobRecord holds what choir up has applied from one job file.
+type jobRecord struct {
+	Shops map[string]importState `json:"shops"`
+	Job   appliedJob             `json:"job"`
+}
+
+// records returns the records of all job files that the directory has had, by path.
+func (p *upState) records() map[string]*jobRecord {
+	all := map[string]*jobRecord{shopsfile.Job: &p.jobRecord}
+	maps.Copy(all, p.Jobs)
+	return all
+}
+
+// recordOf returns the record of a job file, and creates it if necessary.
+func (p *upState) recordOf(file string) *jobRecord {
+	if p.records()[file] == nil {
+		p.Jobs[file] = &jobRecord{Shops: map[string]importState{}}
+	}
+	return p.records()[file]
+}
+
+// hasTable reports whether choir up has ever created a table on a shop's node.
+func (p *upState) hasTable(shop string) bool {
+	for _, r := range p.records() {
+		if r.Shops[shop] != (importState{}) {
+			return true
+		}
+	}
+	return false
 }
 
 // importState holds the digests of the schema and the data file that were last applied to a shop's
@@ -66,6 +102,12 @@ type appliedJob struct {
 	Digest string `json:"digest"`
 }
 
+// sameFiles compares two digests without their last field, which is the minimum cohort.
+func (a appliedJob) sameFiles(b appliedJob) bool {
+	const digits = "0123456789"
+	return strings.TrimRight(a.Digest, digits) == strings.TrimRight(b.Digest, digits)
+}
+
 const stateFile = "up.json"
 
 func readState(folder upfolder.Folder) (p upState, err error) {
@@ -81,6 +123,10 @@ func readState(folder upfolder.Folder) (p upState, err error) {
 	if p.Shops == nil {
 		p.Shops = map[string]importState{}
 	}
+	if p.Jobs == nil {
+		p.Jobs = map[string]*jobRecord{}
+	}
+	maps.DeleteFunc(p.Jobs, func(_ string, r *jobRecord) bool { return r == nil || r.Shops == nil })
 	return p, nil
 }
 

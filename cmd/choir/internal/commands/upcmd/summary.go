@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store"
 )
 
 // summary is the output that choir up prints when start-up is complete.
@@ -23,16 +24,26 @@ type summary struct {
 	Nodes       []nodeLine `json:"nodes"`
 	NotStarted  []string   `json:"not_started,omitempty"` // shops whose nodes are not running
 	Prediction  *example   `json:"prediction,omitempty"`
+	// Jobs describes every job. Model, Job, Prediction and the releases in Nodes refer to the first.
+	Jobs []jobLine `json:"jobs"`
 	// Awaited lists the parties in shops.yaml that have not joined yet.
 	Awaited []string `json:"awaited,omitempty"`
 	// RootKey is the path of the root key. It is omitted once the key has been moved away.
 	RootKey string `json:"root_key,omitempty"`
 
-	opened   bool
-	combined bool // true if the shops share one data file
-	// continuableJob is the job's name if choir job continue can start the job's next run early.
-	// Otherwise it is empty.
-	continuableJob string
+	opened        bool
+	combined      bool // true if the shops share one data file
+	severalTables bool
+}
+
+type jobLine struct {
+	Name   string     `json:"name"`
+	Model  string     `json:"model"`
+	Table  string     `json:"table"`
+	Status string     `json:"status,omitempty"`
+	Nodes  []nodeLine `json:"nodes"` // with the rows of this job's table
+
+	continuable bool // choir job continue can start the next run early
 }
 
 type nodeLine struct {
@@ -43,12 +54,14 @@ type nodeLine struct {
 }
 
 // summarise starts the console, requests a sample prediction and returns the summary.
-func (d *deployment) summarise(ctx context.Context, jobStatus string) summary {
-	sum := summary{Folder: d.dir(), Coordinator: d.address, Model: d.model, Job: jobStatus,
-		Nodes: []nodeLine{}, opened: d.state.Opened, combined: d.shopsFile.Column() != ""}
-	sum.Awaited = d.awaitedParties(ctx)
-	if d.canStartEarly() && len(sum.Awaited) == 0 {
-		sum.continuableJob = d.jobOnDisk.Name
+func (d *deployment) summarise(ctx context.Context) summary {
+	first := d.jobs[0]
+	sum := summary{Folder: d.dir(), Coordinator: d.address, Model: first.model, Job: first.status,
+		Nodes: []nodeLine{}, Awaited: d.awaitedParties(ctx), opened: d.state.Opened,
+		combined: d.shopsFile.Column() != "", severalTables: len(d.tableJobs()) > 1}
+	for _, j := range d.jobs {
+		sum.Jobs = append(sum.Jobs, jobLine{Name: j.jobOnDisk.Name, Model: j.model, Table: j.schema.Name,
+			Status: j.status, Nodes: []nodeLine{}, continuable: j.canStartEarly() && len(sum.Awaited) == 0})
 	}
 	if cli.Exists(d.folder.RootKey()) {
 		sum.RootKey = d.folder.RootKey()
@@ -63,12 +76,15 @@ func (d *deployment) summarise(ctx context.Context, jobStatus string) summary {
 			sum.NotStarted = append(sum.NotStarted, s.Name)
 			continue
 		}
-		line := nodeLine{Name: s.Name, URL: urlOf(s.config), Release: d.servedRelease(s)}
+		for i, j := range d.jobs {
+			sum.Jobs[i].Nodes = append(sum.Jobs[i].Nodes, j.lineOf(s, status.Tables))
+		}
+		line := first.lineOf(s, nil)
 		for _, table := range status.Tables {
 			line.Rows += tableimport.CountRows(table)
 		}
 		if len(sum.Nodes) == 0 && line.Release > 0 {
-			sum.Prediction, err = predictExample(ctx, s.config, d.model, d.schema, d.schemaAt(s))
+			sum.Prediction, err = predictExample(ctx, s.config, first.model, first.schema, first.schemaAt(s))
 			if err != nil {
 				d.warn(fmt.Errorf("the sample prediction failed: %w", err))
 			}
@@ -78,30 +94,32 @@ func (d *deployment) summarise(ctx context.Context, jobStatus string) summary {
 	return sum
 }
 
+func (j *folderJob) lineOf(s *shop, tables []store.Table) nodeLine {
+	line := nodeLine{Name: s.Name, URL: urlOf(s.config), Release: j.servedRelease(s)}
+	for _, table := range tables {
+		if table.Name == j.schema.Name {
+			line.Rows = tableimport.CountRows(table)
+		}
+	}
+	return line
+}
+
 // schemaAt returns the schema of a shop's table, which may have an owner column that the job's
 // schema lacks.
-func (d *deployment) schemaAt(s *shop) *schemas.Schema {
+func (j *folderJob) schemaAt(s *shop) *schemas.Schema {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.node == nil { // the node has just left or failed
-		return d.schema
+		return j.schema
 	}
-	table, err := s.node.Tables().Find(d.schema.Name)
+	table, err := s.node.Tables().Find(j.schema.Name)
 	if err != nil || table.Schema() == nil {
-		return d.schema
+		return j.schema
 	}
 	return table.Schema()
 }
 
-func urlOf(file localnode.File) string {
-	switch {
-	case file.HTTP == "":
-		return ""
-	case file.Certificate != "":
-		return "https://" + file.HTTP
-	}
-	return "http://" + file.HTTP
-}
+func urlOf(file localnode.File) string { return file.URL() }
 
 func (d *deployment) startConsole(ctx context.Context) (url string, err error) {
 	// There is no connection, because no coordinator responded during start-up. That has already
@@ -133,8 +151,12 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 	if s.opened {
 		reach = "add a machine with choir invite NAME"
 	}
-	if s.Job != "" {
-		fmt.Fprintf(&b, "job          %s\n", s.Job)
+	for _, j := range s.Jobs {
+		if j.Status != "" && len(s.Jobs) > 1 {
+			fmt.Fprintf(&b, "job          %s: %s\n", j.Name, j.Status)
+		} else if j.Status != "" {
+			fmt.Fprintf(&b, "job          %s\n", j.Status)
+		}
 	}
 	if s.Coordinator != "" {
 		fmt.Fprintf(&b, "coordinator  %s (%s)\n", s.Coordinator, reach)
@@ -160,12 +182,14 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 
 func (s summary) printNodes(b *bytes.Buffer) {
 	tab := cli.NewTable("NODE", "ROWS", "SERVES", "PREDICTIONS AT")
-	for _, n := range s.Nodes {
-		serves := fmt.Sprintf("%s, release %d", s.Model, n.Release)
-		if n.Release == 0 {
-			serves = "nothing yet"
+	for _, j := range s.Jobs {
+		for _, n := range j.Nodes {
+			serves := fmt.Sprintf("%s, release %d", j.Model, n.Release)
+			if n.Release == 0 {
+				serves = "nothing yet"
+			}
+			tab.Add(n.Name, n.Rows, serves, n.URL)
 		}
-		tab.Add(n.Name, n.Rows, serves, n.URL)
 	}
 	for _, name := range s.NotStarted {
 		tab.Add(name, "", "not started; see the warning above", "")
@@ -189,6 +213,9 @@ func (s summary) printNext(b *bytes.Buffer) {
 		if s.combined {
 			importAt = ""
 		}
+		if s.severalTables {
+			importAt += " --all-tables"
+		}
 		fmt.Fprintf(b, "  choir predict %s%s FILE > scored.csv\n  choir data import%s FILE\n", s.Model,
 			predictAt, importAt)
 	}
@@ -199,7 +226,9 @@ func (s summary) printNext(b *bytes.Buffer) {
 		b.WriteString("  choir invite NAME\n")
 	}
 	b.WriteString("  choir status\n")
-	if s.continuableJob != "" {
-		fmt.Fprintf(b, "  choir job continue %s    # start the next training run now\n", s.continuableJob)
+	for _, j := range s.Jobs {
+		if j.continuable {
+			fmt.Fprintf(b, "  choir job continue %s    # start the next training run now\n", j.Name)
+		}
 	}
 }

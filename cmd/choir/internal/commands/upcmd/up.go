@@ -28,6 +28,7 @@ type Command struct {
 	Listen  string `help:"With --address: the local address to listen on, if this machine is behind NAT or in a container. Default: the same as --address. If --address has a host name, choir listens on all interfaces." placeholder:"HOST:PORT"`
 
 	Reimport []string `help:"Import this shop's file again, for example after its rows were lost. The file's rows replace stored rows with the same key." placeholder:"SHOP" identifier:""`
+	Table    string   `help:"With --reimport: import only into this table. Default: the tables of all jobs." placeholder:"NAME"`
 }
 
 // Help returns the detailed text for --help.
@@ -46,6 +47,9 @@ Run the same command again to resume. It then imports files that have changed, a
 applies your edits to shops.yaml, schema.yaml and job.yaml. New rows and settings take effect in the
 job's next run; choir job continue NAME starts that run right away. If job.yaml specifies stronger
 privacy protection than the existing job has, the job is paused.
+
+To run several jobs, list them in shops.yaml, as in jobs: [job.yaml, late/job.yaml]; see
+docs/how-to/several-jobs.md.
 
 If a shop's node is damaged or has left the federation, choir up prints a warning and the other
 nodes keep serving; see docs/how-to/recover-up.md. You can move the directory, but a copy of it does
@@ -81,9 +85,15 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 		return err
 	}
 	defer unlock()
-	// Reading the job may be slow, so it is done only after the directory has been locked.
-	if err := d.readJob(ctx); err != nil {
+	if err := d.prepareFolder(); err != nil {
 		return err
+	}
+	// Reading the jobs may be slow, so it is done only after the directory has been locked.
+	if err := d.readJobs(ctx); err != nil {
+		return err
+	}
+	if c.Table != "" && (c.Reimport == nil || d.jobOfTable(c.Table) == nil) {
+		return usererr.Usage("--table requires --reimport, and the name of a job's schema", "")
 	}
 	d.signalStarted = started
 	err = d.supervisor.run(ctx, func(ctx context.Context) error { return c.start(ctx, d) })
@@ -114,46 +124,56 @@ func (c *Command) checkFlags() error {
 // start performs all remaining start-up steps, until the nodes serve predictions, and prints the
 // summary.
 func (c *Command) start(ctx context.Context, d *deployment) error {
-	if err := d.prepareFolder(); err != nil {
-		return err
-	}
 	if err := d.startCoordinator(ctx, c.Address, c.Listen); err != nil {
 		return err
 	}
 	if err := d.folder.RecordLocation(); err != nil {
 		return err
 	}
-	d.pauseBeforeStart(ctx)
+	for _, j := range d.jobs {
+		j.pauseBeforeStart(ctx)
+	}
 	if err := d.enrolNodes(ctx); err != nil {
 		return err
 	}
 	// Import before starting the nodes: a run of the job may be due, and it should use the new rows
 	// and settings.
-	if err := d.importRows(ctx, c.Reimport); err != nil {
-		return err
+	for _, j := range d.tableJobs() {
+		reimport := c.Reimport
+		if c.Table != "" && c.Table != j.schema.Name {
+			reimport = nil
+		}
+		if err := j.importRows(ctx, reimport); err != nil {
+			return err
+		}
 	}
-	d.updateBeforeStart(ctx)
+	for _, j := range d.jobs {
+		j.updateBeforeStart(ctx)
+	}
 	if err := d.startNodes(ctx); err != nil {
 		return err
 	}
-	d.warnAboutHashedTexts()
-	// If every running node already serves the model, unblock the commands that are waiting for
+	for _, j := range d.tableJobs() {
+		j.warnAboutHashedTexts()
+	}
+	// If every running node already serves all models, unblock the commands that are waiting for
 	// start-up. Predictions do not need the coordinator.
-	if len(d.runningShops()) > 0 && len(d.nodesNotServing()) == 0 {
+	unserved := func(j *folderJob) bool { return len(j.nodesNotServing()) > 0 }
+	if len(d.runningShops()) > 0 && !slices.ContainsFunc(d.jobs, unserved) {
 		d.signalStarted()
 	}
-	jobStatus, err := d.train(ctx)
-	if err != nil && !d.isInUse(ctx) || ctx.Err() != nil {
+	if err := d.train(ctx); err != nil {
 		return err
-	} else if err != nil {
-		d.warn(err)
 	}
-	if notServing := d.nodesNotServing(); len(notServing) > 0 {
-		d.printf("choir: warning: node %s is not serving %s yet; see choir job show %s and choir node "+
-			"status --node %[1]s", notServing[0], d.model, d.jobOnDisk.Name)
+	for _, j := range d.jobs {
+		if notServing := j.nodesNotServing(); len(notServing) > 0 {
+			d.printf("choir: warning: node %s is not serving %s yet; see choir job show %s and choir "+
+				"node status --node %[1]s", notServing[0], j.model, j.jobOnDisk.Name)
+		}
 	}
 	d.warnAboutRevoked(ctx)
-	d.supervisor.spawn(ctx, d.renewDaily)
 	defer d.signalStarted()
-	return d.summarise(ctx, jobStatus).print(d.t, c.JSON())
+	sum := d.summarise(ctx)
+	d.supervisor.spawn(ctx, d.renewDaily, d.raiseCohortOnJoin)
+	return sum.print(d.t, c.JSON())
 }
