@@ -110,8 +110,7 @@ func (n nightly) firstMonth(shop *exportingShop, start time.Time) {
 	}
 	time.Sleep(30 * aDay)
 	const flags = "--numbers 1249,5 --zone Europe/Berlin"
-	schema := n.draft(month.csv(), "--label returned "+flags)
-	n.write("orders.yaml", "%s\n  - {name: order, key: true}\n", strings.TrimSpace(schema))
+	schema := n.draft(month.csv(), "--label returned --key order "+flags)
 	if said, ok := n.load(month.csv(), "--schema ./orders.yaml --dates day-first "+flags); !ok {
 		n.t.Fatalf("the first month is refused: %s\n%s", said, schema)
 	}

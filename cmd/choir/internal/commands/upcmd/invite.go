@@ -131,9 +131,6 @@ func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*d
 	if err != nil {
 		return nil, err
 	}
-	if err := d.readJob(ctx); err != nil {
-		return nil, err
-	}
 	runsSeparately := sync.OnceValue(func() bool {
 		known, err := client.Open(c.Context)
 		return err == nil && slices.ContainsFunc(known.Addresses, acceptsConnections)
@@ -149,7 +146,7 @@ func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*d
 			"stop choir up with Ctrl-C, restart it with choir up --address HOST:PORT, and run choir "+
 				"invite again")
 	}
-	return d, nil
+	return d, d.readJobs(ctx)
 }
 
 func acceptsConnections(address string) bool {
@@ -167,9 +164,11 @@ func (c *InviteCommand) newInvitation(
 		if err := c.checkShops(d.shopNames()); err != nil {
 			return inv, err
 		}
-		schemaFiles[d.jobOnDisk.Name] = d.job.SchemaFile
-		if c.Job == nil {
-			wanted = append(wanted, d.jobOnDisk.Name)
+		for _, j := range d.jobs {
+			schemaFiles[j.jobOnDisk.Name] = j.job.SchemaFile
+			if c.Job == nil {
+				wanted = append(wanted, j.jobOnDisk.Name)
+			}
 		}
 	}
 	statuses, err := fetchJobs(ctx, f, wanted)

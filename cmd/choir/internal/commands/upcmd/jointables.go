@@ -100,7 +100,14 @@ func (c *JoinCommand) importFile(ctx context.Context, m *member, flags rowsfile.
 	m.progress.printf("importing %s", c.File)
 	rows := tableimport.Command{Flag: localnode.Flag{Config: m.configPath()}, File: c.File,
 		Flags: flags, RefuseOverlap: true}
-	err := rows.Run(ctx, stderrTerminal(m.t))
+	first, err := m.table()
+	if err != nil {
+		return err
+	}
+	if len(m.MoreJobs) > 0 {
+		rows.AllTables, rows.PositiveTable = true, first.Name
+	}
+	err = rows.Run(ctx, stderrTerminal(m.t))
 	if errors.Is(err, store.ErrOverlap) {
 		return usererr.WithHint(err, "nothing was imported; run choir join without the data file, and "+
 			"check the earlier imports with choir data list")

@@ -17,10 +17,9 @@ import (
 // other shops' nodes keep running.
 type shop struct {
 	shopsfile.Shop
-	config  localnode.File
-	deps    node.Deps
-	ready   bool         // the node is enrolled and can be opened
-	initial nodeContents // snapshot of the node's data before the node started
+	config localnode.File
+	deps   node.Deps
+	ready  bool // the node is enrolled and can be opened
 
 	mu   sync.Mutex // guards node
 	node *node.Node // nil unless the node is running
