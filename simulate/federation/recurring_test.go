@@ -82,11 +82,11 @@ func TestGuardARecurringJobWaitsForARegrouping(t *testing.T) {
 		for _, name := range gone {
 			s.StopNode(name)
 		}
-		s.untilReason(3*time.Minute, "only 3 of the 9 nodes")
+		s.untilReason(3*time.Minute, "could release nothing")
 		time.Sleep(6 * time.Minute) // an unmasked job would have stopped waiting for them by now
-		held := s.untilReason(time.Second, "only 3 of the 9 nodes", "choir job regroup job")
-		if held.Release != before.Release {
-			s.t.Errorf("release %d, want %d", held.Release, before.Release)
+		held := s.untilReason(time.Second, gone[0], gone[1], "choir job regroup job")
+		if held.Round != before.Round {
+			s.t.Errorf("round %d, want %d", held.Round, before.Round)
 		}
 		s.trainOn(state.ActionRegroup)
 		s.untilJudged(held, time.Minute)

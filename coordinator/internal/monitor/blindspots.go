@@ -61,6 +61,11 @@ func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) 
 	if down := a.unreachable(); len(down) > 0 {
 		lines = append(lines, "the latest reports of nodes that were connected to "+overview.Names(down))
 	}
+	for _, m := range models {
+		if a.fromRuns[m.Model] {
+			lines = append(lines, "live metrics of "+m.Model+": "+m.Blind)
+		}
+	}
 	if why := WhyNoMetrics(a.State); why != "" {
 		return append(lines, "nodes report no live metrics, drift or imports: "+why)
 	}

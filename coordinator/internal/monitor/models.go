@@ -59,6 +59,7 @@ func (a *assessor) models() (out []*choirv1.ModelOverview) {
 		for _, degradation := range v.degradations {
 			a.addDegradation(v, degradation)
 		}
+		a.checkMasked(v)
 		a.checkCanary(v.release)
 		a.checkBaseline(v)
 		out = append(out, v.ModelOverview)

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -45,6 +46,15 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 		return &stall{text: "cannot start a round: " + o.Budget,
 			fix: "wait until the days with no budget left have dropped out of the job's window of recent " +
 				"days, or run choir job stop " + j.Name}
+	case j.Wakes == 0 && o.Parties > 0:
+		return cmp.Or(a.tooFewParties(j), a.tooFewNodes(j))
+	case len(o.MissingMembers) > 0 && a.isRunDue(j):
+		return a.unlessStarting(&stall{nodes: o.MissingMembers,
+			text: "does not start a run, which could release nothing: its fixed sets are missing " +
+				overview.Nodes(o.MissingMembers),
+			fix: "start the missing nodes, and the run starts automatically; if they are already " +
+				"running, run choir job show " + j.Name + " to see why they do not participate; if they " +
+				"are gone permanently, see choir job regroup " + j.Name})
 	case j.Wakes == 0:
 		return a.tooFewNodes(j)
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
@@ -62,6 +72,34 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 		_, reason := a.State.Result(j)
 		return &stall{text: "could not evaluate its last run: " + reason,
 			fix: addValidationRows + thenRun(j)}
+	}
+	return nil
+}
+
+// tooFewParties describes why a job's first round still waits for its parties. It returns nil if
+// they have all joined, unless the round keeps failing.
+func (a *assessor) tooFewParties(j *state.Job) *stall {
+	o, spec := a.Outlooks[j.Name], j.MustSpec()
+	without := "; to start with fewer, lower parties in the job file and "
+	if spec.EveryMs > 0 {
+		without += "run choir job update " + j.Name + " JOBFILE"
+	} else {
+		without += "submit it under a new name, after choir job stop " + j.Name
+	}
+	if o.Parties <= int(spec.MinimumCohort) {
+		without = ""
+	}
+	if o.Joined < o.Parties {
+		return a.unlessStarting(&stall{nodes: o.Missing,
+			text: "cannot start a round: " + rounds.DescribeParties(o.Joined, o.Parties, o.Missing),
+			fix: "training starts automatically when each party has joined, imported its rows and is " +
+				"online" + without})
+	}
+	for _, r := range slices.Backward(j.Rounds) {
+		if r.Phase == state.PhaseAbandoned && len(j.Rounds) >= int(spec.MaxAttempts) {
+			return &stall{text: "cannot complete its first round: " + r.Reason,
+				fix: "fix the cause, and the job retries automatically" + without}
+		}
 	}
 	return nil
 }

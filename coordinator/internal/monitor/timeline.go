@@ -1,11 +1,15 @@
 package monitor
 
 import (
+	"crypto/sha256"
 	"maps"
+	"slices"
+	"strings"
 	"sync"
 
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Dates holds the times of events, in Unix milliseconds. The state stores few timestamps, so the
@@ -19,6 +23,28 @@ type Dates struct {
 	// `resumed` maps each job's name to the time when a person last started or resumed the job.
 	resumed map[string]int64
 	ended   map[string]int64 // ended holds the time when each job ended, keyed by job name.
+	// evaluations lists each job's attempts at evaluation rounds, oldest first. The state does not
+	// keep the nodes of old rounds.
+	evaluations map[string][]evaluation
+}
+
+type evaluation struct {
+	round  uint64
+	cohort state.Digest // digest of the invited nodes' names
+}
+
+// evaluators identifies the nodes that were invited to evaluate the run with the given round.
+func (d Dates) evaluators(job string, round uint64) state.Digest {
+	var found evaluation
+	for _, e := range slices.Backward(d.evaluations[job]) {
+		if e.round < round {
+			break
+		}
+		if e.round != found.round { // only a round's last attempt counts
+			found = e
+		}
+	}
+	return found.cohort
 }
 
 type release struct {
@@ -56,8 +82,8 @@ func (c *Timeline) Dates(s *state.State) Dates {
 		return c.dates
 	}
 	d := c.dates
-	c.dates = Dates{cloneTimes(d.releases), cloneTimes(d.progressed), cloneTimes(d.resumed),
-		cloneTimes(d.ended)}
+	c.dates = Dates{cloneMap(d.releases), cloneMap(d.progressed), cloneMap(d.resumed),
+		cloneMap(d.ended), cloneMap(d.evaluations)}
 	// Decode the audit records of closed rounds only if some job is in its first run. There are
 	// many such records, and only a first run needs their times.
 	rounds := false
@@ -70,7 +96,8 @@ func (c *Timeline) Dates(s *state.State) Dates {
 		// version and its kind, which take one byte each because both are varints below 128.
 		switch kind := audit.Kind(raw[1]); kind {
 		case audit.KindDated, audit.KindActed, audit.KindReleased, audit.KindJobSubmitted,
-			audit.KindJobControlled, audit.KindDecision, audit.KindJobEnded, audit.KindRoundClosed:
+			audit.KindJobControlled, audit.KindDecision, audit.KindJobEnded, audit.KindRoundClosed,
+			audit.KindRoundOpened:
 			if rounds || kind != audit.KindRoundClosed {
 				record, _ := audit.Decode(raw) // cannot fail: state.Apply encoded the record
 				c.apply(record)
@@ -88,11 +115,17 @@ func (c *Timeline) apply(record audit.Record) {
 		c.now = r.TimeMS
 	case *audit.Released:
 		c.dates.releases[release{r.Model, r.Version}] = c.now
+	case *audit.RoundOpened:
+		if choirv1.RoundKind(r.RoundKind) == choirv1.RoundKind_ROUND_KIND_EVALUATE {
+			c.dates.evaluations[r.Job] = append(c.dates.evaluations[r.Job],
+				evaluation{r.Round, sha256.Sum256([]byte(strings.Join(r.Cohort, " ")))})
+		}
 	case *audit.RoundClosed:
 		c.dates.progressed[r.Job] = c.now
 	case *audit.JobEnded:
 		c.dates.ended[r.Job] = c.now
 	case *audit.JobSubmitted:
+		delete(c.dates.evaluations, r.Job)
 		c.dates.resumed[r.Job] = c.now
 	case *audit.Decision:
 		c.dates.resumed[r.Job] = c.now
@@ -103,8 +136,8 @@ func (c *Timeline) apply(record audit.Record) {
 	}
 }
 
-func cloneTimes[K comparable](m map[K]int64) map[K]int64 {
-	out := make(map[K]int64, len(m))
+func cloneMap[K comparable, V any](m map[K]V) map[K]V {
+	out := make(map[K]V, len(m))
 	maps.Copy(out, m)
 	return out
 }

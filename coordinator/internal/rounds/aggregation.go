@@ -71,7 +71,11 @@ func (a leaderAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
 // tooFewError returns the error that abandons an attempt with fewer nodes than the minimum cohort.
 // `have` describes what was received, such as "2 of 5 updates".
 func (a leaderAttempt) tooFewError(ctx context.Context, have string) *abandonError {
-	why := reasons.New(reasons.TooFewUpdates, have, a.spec.MinimumCohort)
+	return a.withDeclines(ctx, reasons.New(reasons.TooFewUpdates, have, a.spec.MinimumCohort))
+}
+
+// withDeclines returns an error with the given reason, followed by those of the declining nodes.
+func (a leaderAttempt) withDeclines(ctx context.Context, why *reasons.Reason) *abandonError {
 	return &abandonError{reasons.Join(why,
 		a.presence.WhyDeclined(ctx, a.Replica.State(), attempt.Of(a.key())))}
 }
@@ -86,23 +90,26 @@ func (p plainAggregation) collect(ctx context.Context) error {
 	if r.Phase != state.PhaseOpen {
 		return nil
 	}
+	required := uint32(p.required())
 	end, err := p.gather(ctx, p.job, r, stepRequest{
 		nodes: r.Cohort, fresh: p.initial.Count == 0, answered: accepted,
 		evaluate: func(r *state.Round, _, pending []string) ([]string, bool) {
 			if r.Full() {
 				pending = nil
 			}
-			return pending, r.Count >= p.spec.MinimumCohort
+			return pending, r.Count >= required
 		},
 	})
 	if err != nil {
 		return err
 	}
 	switch n := p.current().Count; {
-	case n >= p.spec.MinimumCohort:
+	case n >= required:
 		return nil
 	case p.declared.Query:
 		return p.tooFewAnswers(ctx, n, end.within)
+	case p.parties() > 0:
+		return p.tooFewParties(ctx, fmt.Sprintf("%d of %d updates%s", n, r.Goal, end.within))
 	default:
 		return p.tooFewError(ctx, fmt.Sprintf("%d of %d updates%s", n, r.Goal, end.within))
 	}

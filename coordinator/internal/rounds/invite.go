@@ -63,7 +63,7 @@ func (rs *Rounds) selection(
 	s *state.State, j *state.Job, job *choirv1.JobSpec, key *choirv1.RoundKey, all presence.Statuses,
 	waited time.Duration,
 ) selection {
-	out := selection{need: int(job.MinimumCohort)}
+	out := selection{need: max(int(job.MinimumCohort), awaitedParties(j))}
 	barred := barredSuccessors(s, j)
 	eligible := slices.DeleteFunc(rs.eligible(s, j, job, key),
 		func(n string) bool { return barred[n] })
@@ -158,10 +158,10 @@ func countInWhole(fixed [][]string, smallest int, nodes []string, able func(stri
 // retryDelay returns how long the leader waits before it reinvites the nodes that sent no update in
 // an earlier attempt. The delay gives other nodes time to become available. It grows with each
 // attempt, up to 100 seconds. The limit is 15 minutes for a round that requires complete fixed
-// sets, because such a round is retried indefinitely.
+// sets or all parties, because such a round is retried indefinitely.
 func retryDelay(j *state.Job, attempt uint32) time.Duration {
 	n := time.Duration(min(attempt, 20))
-	if len(nextWholeSets(j)) > 0 {
+	if len(nextWholeSets(j)) > 0 || awaitedParties(j) > 0 {
 		n = time.Duration(min(attempt, 60))
 	}
 	return n * n * 250 * time.Millisecond

@@ -89,7 +89,7 @@ func (m maskedAggregation) gatherStep(
 // these nodes into groups. It stops waiting for keys once the groups have enough members to reach
 // the round's goal. It then commits the groups.
 func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error {
-	minCohort, enough := int(m.spec.MinimumCohort), false
+	minCohort, enough := m.required(), false
 	end, err := m.gatherStep(ctx, r, stepRequest{nodes: r.Cohort,
 		evaluate: func(_ *state.Round, silent, pending []string) ([]string, bool) {
 			m.reports.recordMissing(m.job, pending)
@@ -193,7 +193,7 @@ func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error
 		return err
 	}
 	shares, n := m.completeGroups(r, end.lost)
-	if n < int(m.spec.MinimumCohort) {
+	if n < m.required() {
 		return m.tooFewBeforeCharge(ctx, fmt.Sprintf(
 			"secret shares from %d of %d nodes in groups with enough shares%s", n,
 			r.Masks.Totals().Members, end.within))
@@ -245,7 +245,7 @@ func (m maskedAggregation) awaitInput(ctx context.Context, r *state.Round) error
 	if err != nil {
 		return err
 	}
-	if t := m.current().Masks.Totals(); t.Viable < m.spec.MinimumCohort {
+	if t := m.current().Masks.Totals(); int(t.Viable) < m.required() {
 		return m.tooFewBeforeCharge(ctx, fmt.Sprintf(
 			"%d of %d updates%s, %d of them in groups with enough updates to be unmasked",
 			t.Survivors, t.Sharers, end.within, t.Viable))
@@ -340,12 +340,13 @@ func (m maskedAggregation) gatherGroups(
 			q.nodes = append(q.nodes, asked[i]...)
 		}
 	}
+	parties := m.parties()
 	q.evaluate = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
 		// Collect the nodes that delay the round, so that the job's status can list them. `missing`
 		// holds the unresponsive members of groups that can still succeed. `lost` holds the members
 		// that have dropped out of groups that can no longer succeed.
 		var missing, lost []string
-		enough = true
+		enough = r.Masks.Step > stepInput || len(q.nodes)-len(silent) >= parties
 		isSilent, isPending, viable := setOf(silent), setOf(pending), 0
 		for i, names := range asked {
 			_, quiet := partition(slices.Clone(names), func(node string) bool { return isSilent[node] })
@@ -384,6 +385,9 @@ func setOf(names []string) map[string]bool {
 // Some rounds need every member of the job's fixed sets. In such a round, the error makes the job
 // wait for the missing members, and the attempt does not count towards the max_attempts limit.
 func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) error {
+	if m.parties() > 0 {
+		return m.tooFewParties(ctx, have+m.missingClause())
+	}
 	err := m.tooFewError(ctx, have+m.missingClause())
 	if len(m.fixedSets()) > 0 {
 		return &uncountedError{abandonError: err, waits: true}

@@ -44,6 +44,12 @@ type Outlook struct {
 	WholeSets bool
 	// Missing lists the nodes that the job may invite but that are offline or cannot participate.
 	Missing []string
+	// MissingMembers lists the absent members of an idle job's fixed sets, if a run could release
+	// nothing without them. See Rounds.WhyAwaitsSets.
+	MissingMembers []string
+	// Parties is the number of nodes that the job's first round waits for, or 0 after that round.
+	// Joined is the number of nodes that can participate.
+	Parties, Joined int
 
 	// Budget explains why the privacy budget allows no further round. It is empty if a round is
 	// allowed.
@@ -137,30 +143,16 @@ func (rs *Rounds) failing(
 	return failing
 }
 
-// countNodes sets the fields Available, Needed, WholeSets and Missing. A masked job needs complete
+// countNodes sets the fields that count or list the nodes a job needs. A masked job needs complete
 // fixed sets to evaluate and release its model. countNodes therefore reports a shortage of complete
 // sets even if the job could train without them.
 func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses) {
 	spec := j.MustSpec()
-	_, kind, more := j.Next(spec)
-	var available []string
-	seen := 0
-	for _, name := range s.Eligible(spec) {
-		one, heard := all[name]
-		hasBudget, _ := s.Nodes[name].Budget(spec, kind)
-		fit := exclusionReason(spec, one) == nil || one.Preparing
-		able := fit && hasBudget && overBudget(s, spec, name) == ""
-		// A node that is working on a round of any job is treated as available, even if it has not
-		// called recently.
-		busy := addCompetingJobs(s, "", map[string]bool{}, worksFor(name))
-		if able && heard {
-			seen++
-		}
-		if able && (all.Present(name) || one.Resting || busy) {
-			available = append(available, name)
-		} else {
-			o.Missing = append(o.Missing, name)
-		}
+	_, _, more := j.Next(spec)
+	available, missing, seen := availableNodes(s, j, all)
+	o.Missing, o.Parties, o.Joined = missing, awaitedParties(j), len(available)
+	if j.Wakes > 0 {
+		o.MissingMembers = missingForRelease(s, j, available)
 	}
 	minCohort, barred := int(spec.MinimumCohort), s.Successors(j)
 	whole := countInWhole(j.Fixed, j.SmallestSet(), available,
@@ -176,4 +168,31 @@ func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses
 	case more:
 		o.Available, o.Needed = len(available), minCohort
 	}
+}
+
+// availableNodes splits a job's eligible nodes by whether they can participate, now or after a
+// temporary delay. `seen` counts the recently seen nodes that could participate if online.
+func availableNodes(
+	s *state.State, j *state.Job, all presence.Statuses,
+) (available, missing []string, seen int) {
+	spec := j.MustSpec()
+	_, kind, _ := j.Next(spec)
+	for _, name := range s.Eligible(spec) {
+		one, heard := all[name]
+		hasBudget, _ := s.Nodes[name].Budget(spec, kind)
+		fit := exclusionReason(spec, one) == nil || one.Preparing
+		able := fit && hasBudget && overBudget(s, spec, name) == ""
+		// A node that is working on a round of any job is treated as available, even if it has not
+		// called recently.
+		busy := addCompetingJobs(s, "", map[string]bool{}, worksFor(name))
+		if able && heard {
+			seen++
+		}
+		if able && (all.Present(name) || one.Resting || busy) {
+			available = append(available, name)
+		} else {
+			missing = append(missing, name)
+		}
+	}
+	return available, missing, seen
 }

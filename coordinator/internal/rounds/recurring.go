@@ -31,7 +31,8 @@ func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) e
 	} else if !ok {
 		return rs.Replica.WaitForChange(ctx, scheduleCheckInterval)
 	}
-	if isHeldByUpdate(j) || rs.updateBegins(ctx, s, j) > 0 || rs.WhyNoQuorum(ctx, s, j) != "" {
+	if isHeldByUpdate(j) || rs.updateBegins(ctx, s, j) > 0 || rs.WhyNoQuorum(ctx, s, j) != "" ||
+		rs.WhyAwaitsSets(ctx, s, j) != nil {
 		return rs.Replica.WaitForChange(ctx, scheduleCheckInterval)
 	}
 	p, err := rs.ParsedJob(j)

@@ -228,6 +228,9 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	switch {
 	case a.preparing > 0:
 		return reasons.New(reasons.AwaitsEncoder, a.present, a.preparing)
+	case a.present+a.late < awaitedParties(j):
+		lack = DescribeParties(a.present+a.late, awaitedParties(j),
+			slices.DeleteFunc(s.Eligible(spec), able))
 	case len(nextWholeSets(j)) > 0 && countInWholeGroups(j, s.Eligible(spec), able) < minCohort:
 		lack = fmt.Sprintf("%s; the job's groups are fixed sets, which participate only if all their "+
 			"members are present; %s",

@@ -72,9 +72,11 @@ func (s Score) Plus(o Score) Score {
 // displayed or sent to the coordinators.
 const MinRows = 50
 
+const minWeight = 8 // see Score.Sufficient
+
 // Sufficient reports whether the score is based on enough rows. An AUC also needs about ten rows of
 // the rarer class.
-func (s Score) Sufficient() bool { return s.Rows >= MinRows && s.Weight >= 8 }
+func (s Score) Sufficient() bool { return s.Rows >= MinRows && s.Weight >= minWeight }
 
 // Value returns the value of the metric that key identifies, or nil if it is undefined.
 func (s Score) Value(key string) *float64 {

@@ -51,8 +51,9 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	printMore(&b, len(o.Concerns)-len(alerts), "alert")
 	blind := slices.Clone(o.BlindSpots)
 	for _, m := range models {
-		if all && m.Release > 0 && m.Live != nil && m.Blind != "" {
-			blind = append(blind, "live metrics of "+m.Model+": "+m.Blind)
+		line := "live metrics of " + m.Model + ": " + m.Blind
+		if all && m.Release > 0 && m.Live != nil && m.Blind != "" && !slices.Contains(blind, line) {
+			blind = append(blind, line)
 		}
 	}
 	if len(blind) > 0 {

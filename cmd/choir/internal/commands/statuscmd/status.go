@@ -32,7 +32,8 @@ func (Command) Help() string {
 same metric measured live on the nodes' newer rows, and how many nodes serve it. It then lists the
 open alerts, most severe first, each with a suggested fix, and anything that the coordinators cannot
 monitor. An alert clears when its cause is resolved. If there is no leader, only the coordinators
-are shown. The JSON output is complete, and includes each model's live metric by day.
+are shown. The JSON output is complete, and includes each model's live metric by day. For a
+masked job, the live metric comes from the evaluation in its last run.
 
 Example: choir status --check`
 }

@@ -1,0 +1,124 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/format"
+	"choir.example/internal/present/overview"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Nodes report no live metrics for a masked job. However, each run evaluates the served model in
+// order to decide on a release. This file reads those sums from the state, and asks nodes for
+// nothing.
+
+// referencePeriod is how long a replaced release remains a reference for its successors. The run
+// that measures a drop often releases a slightly better model, which must not hide the drop.
+const referencePeriod = 14 * day
+
+const (
+	measuredByRuns = "the job is masked, so only its runs measure the model, on validation rows " +
+		"summed over nodes"
+	notCompared = "; a drop would not be detected, because the last run evaluated too few rows, " +
+		"or other nodes than recent releases did"
+)
+
+// checkMasked fills in the live metric of a recurring masked job's model from the job's last
+// evaluation round, and raises an alert if the metric has dropped.
+func (a *assessor) checkMasked(v *modelView) {
+	j := v.job
+	if v.Release == 0 || v.Live != nil || j.Ended() || !j.Declared().NeedsSets() ||
+		j.MustSpec().EveryMs == 0 {
+		return
+	}
+	round, e := lastEvaluation(j, v.release)
+	now, known := validationOf(v.release, e)
+	if !known {
+		return
+	}
+	v.Live, v.LiveRelease, v.Blind = metricOf(v.release), v.Release, measuredByRuns
+	v.Live.Millionths = e.Figures(v.release.Task())[0]
+	v.LiveRows, v.LiveNodes = uint64(e.Examples), uint32(e.Nodes)
+	a.fromRuns[v.Model] = true
+	compared := false
+	for _, r := range a.references(v) {
+		then := r.Variants[0].Evaluation
+		was, _ := validationOf(r, then)
+		// Nodes differ, so results from different fixed sets say nothing about a change.
+		if !now.Sufficient() || !was.Sufficient() || then.Nodes != e.Nodes ||
+			a.Dates.evaluators(r.Job, r.Round) != a.Dates.evaluators(j.Name, round) {
+			continue
+		}
+		compared = true
+		if now.WorseThan(was, v.Live.Key) {
+			a.addMaskedDegradation(v, r, now.Value, was.Value)
+			return
+		}
+	}
+	if !compared {
+		v.Blind += notCompared
+	}
+}
+
+// lastEvaluation returns the number of the job's last round that evaluated a release's model, and
+// the result. The result is empty if there is no such round.
+func lastEvaluation(j *state.Job, served state.Release) (uint64, state.Evaluation) {
+	for _, r := range slices.Backward(j.Rounds) {
+		at := slices.Index(r.Candidates, served.Variants[0].Blob)
+		if r.Phase == state.PhaseClosed && at >= 0 && r.Evaluation[at].Examples > 0 {
+			return r.Number, r.Evaluation[at]
+		}
+	}
+	return 0, state.Evaluation{}
+}
+
+// validationOf converts an evaluation of a release's model. It returns false if the metric is
+// unknown or covers too few rows to be shown.
+func validationOf(r state.Release, e state.Evaluation) (v livequality.Validation, known bool) {
+	values := e.Figures(r.Task())
+	if e.Examples < livequality.MinRows || len(values) == 0 || values[0] == task.Unknown {
+		return v, false
+	}
+	v.Value, v.Weight = float64(values[0])/1e6, float64(cmp.Or(e.Baseline.Groups, e.Examples))
+	switch metricOf(r).Key {
+	case "auc":
+		rare := min(float64(e.Baseline.RareGroups), v.Weight/2)
+		v.Weight = rare * (v.Weight - rare) / v.Weight
+	case "rmse":
+		v.MAE = float64(values[1]) / 1e6
+	}
+	return v, true
+}
+
+// references returns the releases whose validation metrics the served model should still reach,
+// newest first: its own, and those of its job that were served within referencePeriod. It omits
+// releases from before a job update, which may have lowered the metric on purpose.
+func (a *assessor) references(v *modelView) []state.Release {
+	all := []state.Release{v.release}
+	for _, r := range slices.Backward(a.State.Releases[v.Model]) {
+		if r.Version >= v.Release || r.Withheld() != "" {
+			continue
+		}
+		replaced := a.Dates.releaseTime(all[len(all)-1])
+		if a.since(replaced) > referencePeriod || r.Job != v.Job || r.Label != v.release.Label ||
+			v.job.Updated != nil && r.Version <= v.job.Updated.Over {
+			break
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+func (a *assessor) addMaskedDegradation(v *modelView, reference state.Release, now, was float64) {
+	nowText, wasText := format.MetricPair(now, was)
+	a.add(&choirv1.Concern{Kind: overview.Quality, Critical: true, Model: v.Model, Job: v.Job,
+		Text: fmt.Sprintf("model %s: %s of release %d is %s in the last run, but was %s when release "+
+			"%d was published", v.Model, v.Live.Title, v.Release, nowText, wasText, reference.Version),
+		Cure: "ask the node owners to run choir node status and check their exports; if the cause is " +
+			"concept drift, " + retrainHint(v.job)})
+}

@@ -1,0 +1,78 @@
+package rounds
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/reasons"
+)
+
+// WhyAwaitsSets explains why an idle masked job does not start a run that is due: too few of its
+// fixed sets are complete to evaluate a model, so the run could release nothing. It returns nil in
+// all other cases. The job stays idle, and starts the run when the nodes return.
+func (rs *Rounds) WhyAwaitsSets(ctx context.Context, s *state.State, j *state.Job) *reasons.Reason {
+	if j.Shown() != state.JobResting || len(j.Fixed) == 0 {
+		return nil
+	}
+	now := rs.Config.Now().UnixMilli()
+	if _, trial := rs.trialOf(ctx, s, j, now); !trial && now < j.Wakes {
+		return nil
+	}
+	all := rs.survey(ctx, s, j, j.MustSpec())
+	available, _, _ := availableNodes(s, j, all)
+	// A node outside its training hours raises no alert, but the run waits for it too.
+	missing := missingForRelease(s, j, slices.DeleteFunc(available,
+		func(node string) bool { return all[node].Resting && !all.Present(node) }))
+	if len(missing) == 0 {
+		return nil
+	}
+	return reasons.New(reasons.AwaitsNodes, fmt.Sprintf("a run could release nothing, because the "+
+		"job's fixed sets are missing %s; %s", firstNames(missing), regroupFix(j)))
+}
+
+// missingForRelease returns the absent members of a job's fixed sets if a run with the available
+// nodes could not be released, and otherwise nil. `available` must be sorted.
+func missingForRelease(s *state.State, j *state.Job, available []string) []string {
+	spec := j.MustSpec()
+	if len(j.Fixed) == 0 || !j.Declared().NodesEvaluate || !jobspec.Publishes(spec) {
+		return nil
+	}
+	there, barred := setOf(available), s.Successors(j)
+	whole := countInWhole(j.Fixed, j.SmallestSet(), available,
+		func(node string) bool { return !barred[node] })
+	if whole >= int(spec.MinimumCohort) && !setsBlockQuorum(s, j, there) {
+		return nil
+	}
+	return j.Missing(func(node string) bool { return there[node] })
+}
+
+// setsBlockQuorum reports whether incomplete fixed sets leave fewer than half of the nodes that
+// must evaluate a new release (see state.Backers). Nodes without a set count as present, because
+// only the runs that they miss end the wait for them.
+func setsBlockQuorum(s *state.State, j *state.Job, there map[string]bool) bool {
+	spec := j.MustSpec()
+	served, ok := s.Baseline(spec)
+	if !ok || served.Recalled > 0 || served.Version == j.Replaces {
+		return false
+	}
+	var incomplete []string
+	for _, set := range j.Fixed {
+		if slices.ContainsFunc(set, func(node string) bool { return !there[node] }) {
+			incomplete = append(incomplete, set...)
+		}
+	}
+	backers, blocked := s.Backers[spec.Model], setOf(incomplete)
+	var able, total int64
+	for node := range backers.Nodes {
+		if s.Nodes[node].May(spec) {
+			total++
+			if !blocked[node] {
+				able++
+			}
+		}
+	}
+	return 2*able < min(total, backers.Count)
+}
