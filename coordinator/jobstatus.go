@@ -93,7 +93,8 @@ func (c operatorsService) WatchJob(
 		case <-changed:
 		case <-freshnessChanged:
 		case <-tick.C:
-			due = rounds.WaitsForNodes(j) || j.Active() != nil || j.Ending.Outcome == state.RunHeld
+			due = rounds.WaitsForNodes(j) || j.Active() != nil || j.Ending.Outcome == state.RunHeld ||
+				len(j.Fixed) > 0 && j.Wakes <= c.deps.Now().UnixMilli()
 		case <-stream.Context().Done():
 			return stream.Context().Err()
 		case <-c.stopping:
@@ -282,7 +283,7 @@ func (c *Coordinator) statuses(
 				why = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
 			held := cmp.Or(c.rounds.WhyHeldByUpdate(ctx, s, j), c.rounds.WhyNoQuorum(ctx, s, j))
-			why = cmp.Or(reasons.Plain(held), why)
+			why = cmp.Or(reasons.Plain(held), c.rounds.WhyAwaitsSets(ctx, s, j), why)
 		}
 		why = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), why)
 		status.Reason, status.Cause = reasonpb.Encode(why)

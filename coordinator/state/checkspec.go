@@ -161,6 +161,7 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 		{"rounds", float64(s.Rounds), minRounds(s), 1e6},
 		{"weight_cap", float64(s.WeightCap), 1, fedavg.MaxWeight},
 		{"minimum_cohort", float64(s.MinimumCohort), 1, 1 << 16},
+		{"parties", float64(s.Parties), 0, 1 << 16},
 		{"goal", float64(s.Goal), 0, 1 << 16},
 		{"duration_ms", float64(s.DurationMs), 100, 7 * 24 * 3600e3},
 		{"longest_ms", float64(s.LongestMs), 0, 7 * 24 * 3600e3},

@@ -290,8 +290,8 @@ func (t *transition) countAttempt(
 ) {
 	// An attempt does not count toward max_attempts in these cases:
 	//
-	//   - Members of fixed groups were missing, or nodes were still preparing the text encoder
-	//     (c.Waits).
+	//   - Members of fixed groups or parties were missing, or nodes were still preparing the text
+	//     encoder (c.Waits).
 	//   - An invited node had spent its privacy budget (c.Spent).
 	//
 	// The second case exempts at most as many attempts as there are nodes, because an honest node

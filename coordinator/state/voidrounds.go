@@ -22,11 +22,12 @@ func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 
 // checkAbandon rejects an AbandonRound command whose flags are not allowed for the round.
 func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
+	awaitsParties := j.MustSpec().Parties > 0 && j.lastClosed() == nil
 	switch charged := r.Phase == PhaseCharged; {
-	case c.Waits && (charged || c.Skip ||
+	case c.Waits && (charged || c.Skip || !awaitsParties &&
 		len(j.WholeIn(r.Kind, r.Number))+len(jobspec.Encoders(j.MustSpec())) == 0):
 		return fmt.Errorf("%w: the waits flag is allowed only for a job with fixed sets or encoders, "+
-			"and only before the round is charged",
+			"or one that waits for its parties, and only before the round is charged",
 			ErrFormat)
 	case c.Skip && (r.Masks == nil || j.Past == 0 || charged):
 		return fmt.Errorf("%w: the skip flag is allowed only for a masked round after a restore, and "+

@@ -224,3 +224,14 @@ func TestAMaskedBasketJobIsMonitored(t *testing.T) {
 		s.stopJob()
 	}, withPurchases)
 }
+
+func TestPartiesHasARange(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 1, 1, 2, func(s *shops) {
+		_, err := s.Operator().SubmitJob(s.t.Context(),
+			&choirv1.SubmitJobRequest{Spec: s.recurring(s.cfg.Schema, withParties(65537))})
+		if !strings.Contains(fmt.Sprint(err), "parties is 65537") {
+			s.t.Error(err)
+		}
+	})
+}
