@@ -55,10 +55,25 @@ func (r *Recommender) TestRecent(limit int) []Outcome {
 	return r.Test(limit)
 }
 
-func (r *Recommender) testSince(time float64, limit int) (outcomes []Outcome) {
-	baskets := selection{func(_ float64, b basket) bool {
+// TestUnseen is like TestRecent, but adds the held-out baskets that a test split reserves. Tune and
+// Validate never score those.
+func (r *Recommender) TestUnseen(limit int) []Outcome {
+	held := r.Log.holdout()
+	return r.test(selection{func(customer float64, b basket) bool {
+		if b.use == Test {
+			return b.time() >= held.time || math.IsInf(held.time, 1)
+		}
+		return held.has(customer, b.time()) && r.Log.reserves(customer)
+	}, limit})
+}
+
+func (r *Recommender) testSince(time float64, limit int) []Outcome {
+	return r.test(selection{func(_ float64, b basket) bool {
 		return b.use == Test && b.time() >= time
-	}, limit}
+	}, limit})
+}
+
+func (r *Recommender) test(baskets selection) (outcomes []Outcome) {
 	r.replay(baskets, func(customer float64, t *target) {
 		outcomes = append(outcomes, r.measure(customer, t, r.choice))
 	})
@@ -95,7 +110,7 @@ type selection struct {
 func (r *Recommender) heldOut() selection {
 	held := r.Log.holdout()
 	return selection{func(customer float64, b basket) bool {
-		return b.use != Test && held.has(customer, b.time())
+		return b.use != Test && held.has(customer, b.time()) && !r.Log.reserves(customer)
 	}, maxHeldOut}
 }
 

@@ -16,6 +16,10 @@ func (h holdout) has(customer, time float64) bool {
 	return time > h.time || time == h.time && float64(mix(uint64(customer))>>11) < h.share*(1<<53)
 }
 
+// reserves reports whether a customer's held-out baskets are kept for Recommender.TestUnseen. A
+// table with a test split reserves half of the customers, which costs no training baskets.
+func (l *Log) reserves(customer float64) bool { return l.testSplit && mix(uint64(customer))&1 == 1 }
+
 // holdout returns the baskets to hold out. The oldest never are. Baskets with the same time stay
 // together, unless that would more than double their number, as with monthly dates.
 func (l *Log) holdout() holdout {

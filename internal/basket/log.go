@@ -21,6 +21,8 @@ type Log struct {
 	changed  map[float64]bool
 	calendar calendar
 	recent   popularity
+	// testSplit is true if the rows come from a table with a test split; see reserves.
+	testSplit bool
 }
 
 // NewLog returns an empty log for the model with the given schema.
@@ -62,7 +64,7 @@ func (l *Log) Remove(s *schemas.Schema, row schemas.Row) {
 // edit reads a row, and marks its customer as changed.
 func (l *Log) edit(s *schemas.Schema, row schemas.Row) (customer float64, n line, ok bool) {
 	if l.layout.schema != s {
-		l.layout = layoutOf(s)
+		l.layout, l.testSplit = layoutOf(s), l.testSplit || s.TestSplit
 	}
 	customer = row[l.layout.customer]
 	n, ok = l.layout.read(row, l.Items)

@@ -5,8 +5,8 @@ import "slices"
 // Join merges s with a table's current schema (`held`). This lets a user keep using the original
 // schema file after imports have extended the table's schema. It returns two schemas:
 //
-//   - `joined` is s plus the categories, ranges, key columns, other columns and `Baskets` setting
-//     that the table has gained.
+//   - `joined` is s plus the categories, ranges, key columns, other columns, and `Baskets` and
+//     `TestSplit` settings that the table has gained.
 //   - `older` is the table's schema, but with the `Open` and `LongTail` settings of s. Changing
 //     these two settings is safe, because stored values do not depend on them.
 //
@@ -15,7 +15,7 @@ import "slices"
 func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	out, was := *s, *held
 	out.Columns, was.Columns = nil, slices.Clone(held.Columns)
-	out.Baskets = s.Baskets || held.Baskets
+	out.Baskets, out.TestSplit = s.Baskets || held.Baskets, s.TestSplit || held.TestSplit
 	places, renames := s.columnsByName(), s.mayRename(held)
 	for i := range was.Columns {
 		old := &was.Columns[i]

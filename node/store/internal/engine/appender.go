@@ -40,9 +40,12 @@ const feedbackRows = 256
 // NewImport adds an empty import and returns its appender. The store must have a schema.
 func (tx *Tx) NewImport(name string, shares Shares) *Appender {
 	digest := tx.schema.Digest()
-	return tx.AddImport(ImportRecord{Shares: shares,
+	salt, err := tx.splitSalt(shares)
+	a := tx.AddImport(ImportRecord{Shares: shares, Salt: salt,
 		Import: Import{ID: tx.NewImportID(), File: name,
 			Schema: hex.EncodeToString(digest[:]), Time: tx.db.now().UTC().Truncate(time.Second)}})
+	a.err = err
+	return a
 }
 
 // AddImport adds an empty import with the record r and returns its appender.

@@ -53,6 +53,9 @@ type ImportRecord struct {
 	// test). A feedback row is assigned by the prediction that it belongs to, instead of by a key
 	// column.
 	ByKey bool `json:"by_key,omitempty"`
+	// Salt is a secret that enters the split of rows without a key. Their splits are then independent
+	// random draws, whatever the file holds, so a private job can leave out the test rows.
+	Salt string `json:"salt,omitempty"`
 	// Lost is the number of rows that were lost to file damage. The import's record is kept even if
 	// all of its rows were lost. If the rows are imported again, they can then keep their original
 	// arrival day. A new arrival day would give them a second privacy budget.
@@ -137,7 +140,7 @@ func (r *ImportRecord) clearCounts() {
 }
 
 // PartOf returns the split of row n of the file, counting from 1.
-func (r *ImportRecord) PartOf(n int) Part { return PartOfRow(r.Shares, r.Digest, n) }
+func (r *ImportRecord) PartOf(n int) Part { return PartOfRow(r.Shares, r.Digest+r.Salt, n) }
 
 // in returns the number of rows in a split.
 func (r *ImportRecord) in(part Part) int {

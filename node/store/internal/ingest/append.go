@@ -134,7 +134,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 	if schema == nil {
 		return fmt.Errorf("%w; set one first", engine.ErrNoSchema)
 	}
-	if b.shares, err = b.src.shares(); err != nil {
+	if b.shares, err = b.src.shares(schema); err != nil {
 		return err
 	}
 	im.watchZones(b.src)
@@ -282,7 +282,7 @@ func (b *batchWriter) addAll(tx *table.Tx) error {
 	}
 	a.Import.ByKey = false
 	for n, row := range b.rows {
-		if _, err := a.Add(row, engine.Meta{Part: b.part(n)}); err != nil {
+		if _, err := a.Add(row, engine.Meta{Part: b.part(a.Import, n)}); err != nil {
 			return err
 		}
 	}
@@ -291,8 +291,8 @@ func (b *batchWriter) addAll(tx *table.Tx) error {
 }
 
 // part returns the split of b.rows[n]. It is used only for tables without a key.
-func (b *batchWriter) part(n int) engine.Part {
-	return engine.PartOfRow(b.shares, b.digest+b.token, b.numbers[n])
+func (b *batchWriter) part(to *engine.ImportRecord, n int) engine.Part {
+	return engine.PartOfRow(b.shares, b.digest+b.token+to.Salt, b.numbers[n])
 }
 
 // merge upserts the rows by key.

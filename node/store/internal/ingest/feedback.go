@@ -430,7 +430,7 @@ func feedbackAppender(tx *table.Tx) (a *engine.Appender) {
 // and test rows. It picks the most common proportions among the table's imports, and prefers the
 // later import on a tie. It ignores imports whose training or validation proportion is 0.
 func usualShares(st *engine.State) engine.Shares {
-	usual, uses := engine.DefaultShares(), map[engine.Shares]int{}
+	usual, uses := engine.SharesFor(st.Schema), map[engine.Shares]int{}
 	for _, r := range st.Imports {
 		switch s := r.Shares; {
 		case s.Train == 0 || s.Validation == 0 || r.File == engine.RecoveredFile:

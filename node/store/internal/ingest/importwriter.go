@@ -43,10 +43,6 @@ type fileWriter struct {
 
 // beginImport starts a transaction for a new import. The caller must close the returned writer.
 func (im *Importer) beginImport(src Source) (*fileWriter, error) {
-	shares, err := src.shares()
-	if err != nil {
-		return nil, err
-	}
 	tx, err := im.beginFor(src.dry)
 	if err != nil {
 		return nil, err
@@ -54,6 +50,11 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	if tx.Schema() == nil {
 		tx.Abort()
 		return nil, fmt.Errorf("%w; set one first", engine.ErrNoSchema)
+	}
+	shares, err := src.shares(tx.Schema())
+	if err != nil {
+		tx.Abort()
+		return nil, err
 	}
 	from, growth := tx.Schema(), growth.New(tx.Schema())
 	tx.UseSchema(growth.Schema())

@@ -130,7 +130,7 @@ func (b *batchWriter) addLost(ctx context.Context, tx *table.Tx) error {
 			return nil
 		}
 		b.After = append(b.After, row)
-		_, err := to.Add(row, engine.Meta{Part: b.part(n)})
+		_, err := to.Add(row, engine.Meta{Part: b.part(own, n)})
 		return err
 	})
 }

@@ -24,7 +24,7 @@ type Source struct {
 	Name   string        // file name, shown in errors and in the list of imports
 	Labels string        // name of the IDX label file, for error messages
 	Part   engine.Part   // split for all rows; if empty, Shares applies
-	Shares engine.Shares // split proportions; zero means DefaultShares
+	Shares engine.Shares // split proportions; zero means the table's default
 	Format data.Format   // file format; empty means CSV
 	CSV    readers.CSV   // CSV format options; SkipBad applies to every format
 	// Positive converts the labels of an IDX file to booleans. The label that equals Positive
@@ -46,12 +46,12 @@ type Source struct {
 }
 
 // shares returns the proportions in which rows are assigned to splits.
-func (src *Source) shares() (engine.Shares, error) {
+func (src *Source) shares(table *schemas.Schema) (engine.Shares, error) {
 	if src.Part != "" {
 		return engine.SharesOf(src.Part)
 	}
 	if src.Shares == (engine.Shares{}) {
-		return engine.DefaultShares(), nil
+		return engine.SharesFor(table), nil
 	}
 	return src.Shares, src.Shares.Validate()
 }

@@ -19,7 +19,7 @@ var ErrUnstableSplit = errors.New("private jobs cannot use these rows, because e
 // rows to a different split. A private job cannot use such rows.
 func CheckStableSplit(st *engine.State) error {
 	for _, r := range st.Imports {
-		if r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey {
+		if r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey && r.Salt == "" {
 			return fmt.Errorf("import %s: %w", r.File, ErrUnstableSplit)
 		}
 	}
