@@ -44,6 +44,14 @@ func (r *Result) WriteHTML(w io.Writer) error {
 func (r *Result) gainsChart() plot.Intervals {
 	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over the best local model"}
 	add := func(name string, g *Gain) { c.Rows = append(c.Rows, g.chartRow(names.Display(name))) }
+	if r.Release != nil {
+		c.Title = "gain in " + r.metricTitle()
+		if r.Gain != nil && r.Slices == nil {
+			add("over local", r.Gain)
+			add("over baseline", r.GainOverBaseline)
+		}
+		return c
+	}
 	nodes := slices.DeleteFunc(slices.Clone(r.BestModel.Nodes),
 		func(n Node) bool { return n.Gain == nil })
 	slices.SortStableFunc(nodes, func(a, b Node) int {

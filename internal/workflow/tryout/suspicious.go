@@ -81,6 +81,9 @@ func (r *Result) detectLeak(nodes []node) *Leak {
 		text += fmt.Sprintf("So may %s. ", strings.Join(others, ", "))
 	}
 	leak.Warning = text + leakHint(m.data.Schema, top.Column)
+	if r.Release != nil {
+		leak.Warning = text + "The job must ignore any column that is not known at prediction time."
+	}
 	return leak
 }
 

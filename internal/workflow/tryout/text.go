@@ -10,6 +10,9 @@ import (
 
 // Summary describes in one line how the rows were split and assigned to nodes.
 func (r *Result) Summary() string {
+	if r.Release != nil {
+		return r.releaseSummary()
+	}
 	dealt := "assigned at random"
 	if r.nodePerFile {
 		dealt = "assigned by file"
@@ -29,6 +32,8 @@ func (r *Result) Summary() string {
 // SplitNotes returns sentences that explain how the test rows were chosen.
 func (r *Result) SplitNotes() (all []string) {
 	switch t := r.Split; {
+	case r.Release != nil:
+		all = r.releaseNotes()
 	case t.From != "":
 		all = append(all, fmt.Sprintf("The test rows are the newest rows, with %s from %s onwards.",
 			t.Column, t.From))
@@ -90,7 +95,7 @@ func (r *Result) Title() string {
 	if r.Slices != nil {
 		return r.metricTitle() + " of the next basket (higher is better)"
 	}
-	if r.Metric == "auc" {
+	if r.Metric == "auc" && r.Release == nil {
 		return "AUC on each node's test rows, averaged over nodes (higher is better)"
 	}
 	return r.metricTitle() + " on the test rows (higher is better)"

@@ -79,7 +79,7 @@ func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model,
 
 // newTrial fills in the candidate's default job settings and prepares its features.
 func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
-	d := one.job.Complete(job.Basis{Schema: f.data.Schema, Codec: true, Coarse: true})
+	d := one.job.Complete(job.Basis{Schema: f.data.Schema, Codec: true, Coarse: true, Sequences: true})
 	view, err := jobspec.View(&d.Settings, f.data.Schema)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,8 @@
 // significant gains.
 //
 // A schema with baskets has one model, which package basket trains and evaluates on later baskets.
+//
+// CompareRelease gives the same verdict for the release that one real node serves.
 package tryout
 
 import (
@@ -104,6 +106,8 @@ type Result struct {
 	Leak       *Leak        `json:"leak,omitempty"`
 	// OpenRows is the comparison with open rows. It precedes Run, so the caller sets it.
 	OpenRows *leakage.Report `json:"open_rows,omitempty"`
+	// Release is set only by CompareRelease.
+	Release *Release `json:"-"`
 	// Groups is set only if Config.NodesBy is set. It lists all nodes, including those with too few
 	// rows to be evaluated.
 	Groups    []Group `json:"-"`

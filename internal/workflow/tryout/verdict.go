@@ -28,9 +28,13 @@ const (
 // compare compares the federated models with the nodes' best local models and with the baseline,
 // and sets the outcome.
 func (r *Result) compare(f *fleet) {
+	trivial := r.BestModel.baselineScores(f)
+	r.conclude(f, r.bestLocal(trivial), trivial)
+}
+
+// conclude sets the gains over the given local models and baseline scores, and the outcome.
+func (r *Result) conclude(f *fleet, alone localModels, trivial []scores) {
 	best, nodes := r.BestModel, f.evaluated
-	trivial := best.baselineScores(f)
-	alone := r.bestLocal(trivial)
 	r.Metric = r.task.Figures()[0].Key
 	r.Baseline, r.BestLocal = metricsOf(r.task, trivial...), metricsOf(r.task, alone.perNode...)
 	beatsTrivial := func(perNode []scores) bool {
@@ -49,7 +53,7 @@ func (r *Result) compare(f *fleet) {
 	r.Gain = best.gain(nodes, best.servedScores, alone.perNode)
 	r.GainOverBaseline = best.gain(nodes, best.servedScores, trivial)
 	r.Outcome = r.outcome(useful)
-	r.lacksNodeColumn = !hasNodeColumn(f) &&
+	r.lacksNodeColumn = r.Release == nil && !hasNodeColumn(f) &&
 		best.gain(nodes, best.servedScores, best.sharedScores).clearlyAbove()
 	r.Importance = best.importance(nodes, r.Seed)
 	r.Leak = r.detectLeak(nodes)
@@ -171,7 +175,11 @@ func (r *Result) Reason() string {
 	case r.Outcome == inconclusive && r.Gain.clearlyAbove():
 		return trivial
 	}
-	reason := against("%v for the best local models", r.BestLocal, r.Gain)
+	rival, more := "%v for the best local models", "More rows or more shops"
+	if r.Release != nil {
+		rival, more = "%v for the local model ("+r.Release.Chosen+")", "More test rows"
+	}
+	reason := against(rival, r.BestLocal, r.Gain)
 	switch {
 	case r.lacksNodeColumn && (r.Outcome == inconclusive || r.Outcome == federationWorse):
 		reason += " The nodes' data differ, but no column tells the federated model which node a row " +
@@ -179,7 +187,7 @@ func (r *Result) Reason() string {
 	case r.Outcome == inconclusive && *r.Gain.Low == *r.Gain.High:
 		reason += " The federated and local models score the same on every test row."
 	case r.Outcome == inconclusive:
-		reason += " More rows or more shops would narrow the interval."
+		reason += " " + more + " would narrow the interval."
 	}
 	return reason
 }

@@ -123,32 +123,54 @@ func (e *Evaluator) refreshBaskets(ctx context.Context, m *model.Model, version 
 // model if that does not fit in memory.
 func (e *Evaluator) measureBaskets(
 	ctx context.Context, m *model.Model, rows *examples.Reader, b Basis,
-) (*metricfmt.Baskets, error) {
-	// basket.Fit holds a model, and each count as an int32, as an int64 and in a float64 matrix.
-	need := int64(4*len(m.Params) + 20*basket.CountsLen(m.Network.Outputs()))
+) (found *metricfmt.Baskets, err error) {
+	need := fitBytes(m)
 	if !e.TrainLocal || e.Examples.CheckModel(need, 0) != nil {
 		need = 0
 	}
+	err = e.withLogMemory(ctx, need, func(ctx context.Context) (err error) {
+		found, err = e.validateBaskets(ctx, m, rows, b, need > 0)
+		return err
+	})
+	return found, err
+}
+
+// fitBytes returns the memory that a local basket model needs. basket.Fit holds a model, and each
+// count as an int32, as an int64 and in a float64 matrix.
+func fitBytes(m *model.Model) int64 {
+	return int64(4*len(m.Params) + 20*basket.CountsLen(m.Network.Outputs()))
+}
+
+// withLogMemory runs a background task that holds a purchase log and `need` more bytes.
+func (e *Evaluator) withLogMemory(
+	ctx context.Context, need int64, do func(context.Context) error,
+) error {
 	e.Pauser(ctx)() // a round holds a log of its own
 	ctx, yield := context.WithCancelCause(ctx)
 	defer yield(nil)
 	freeMemory, err := e.Claim(ctx, need, func() { yield(errYielded) })
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer freeMemory()
 	freeLog, err := e.ClaimLog(ctx)
 	if err != nil {
-		return nil, context.Cause(ctx)
+		return context.Cause(ctx)
 	}
 	defer freeLog()
+	return do(ctx)
+}
+
+func (e *Evaluator) validateBaskets(
+	ctx context.Context, m *model.Model, rows *examples.Reader, b Basis, withLocal bool,
+) (*metricfmt.Baskets, error) {
 	log, err := rows.Purchases(m.Schema)
 	if err != nil {
 		return nil, err
 	}
 	served := e.Recommender(m, log, b)
 	found := basketMetrics(served.Validate())
-	if found == nil || need == 0 || ctx.Err() != nil {
+	if found == nil || !withLocal || ctx.Err() != nil {
 		return found, context.Cause(ctx)
 	}
 	local := basket.NewRecommender(basket.Fit(log), log, served.Options)

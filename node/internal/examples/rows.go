@@ -72,8 +72,8 @@ type selection struct {
 	filter
 	counts []int32 // matching rows per block
 	n      int     // sum of counts
-	// straddling, if not nil, tests for validation rows whose group has training rows.
-	straddling func(block, row int) bool
+	// skip, if not nil, omits rows, such as validation rows whose group has training rows.
+	skip func(block, row int) bool
 }
 
 // selectionKey is the cache key of a selection.
@@ -138,12 +138,12 @@ func (r *Reader) count(f filter) (*rows, error) {
 	lossy := (r.isLossy() || r.second.isLossy()) && !f.raw
 	if f.part == store.Validation {
 		var err error
-		if s.straddling, err = r.snapshot.Straddling(); err != nil {
+		if s.skip, err = r.snapshot.Straddling(); err != nil {
 			return nil, &ReadError{err}
 		}
 	}
 	for block := range s.counts {
-		n, whole := r.countIn(block, f.part), !lossy && s.straddling == nil
+		n, whole := r.countIn(block, f.part), !lossy && s.skip == nil
 		if f.part == "" && r.maturity != nil {
 			n, whole = 1, false // private jobs may use rows that the block counts as waiting
 		}
@@ -209,7 +209,7 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	for i := range s.batch.Len() {
 		part := s.batch.Meta[i].Part
 		mine := (part == s.part && !excluded || either && part != store.Held) &&
-			(s.maturity == nil || s.hasOutcome(i)) && (s.straddling == nil || !s.straddling(block, i))
+			(s.maturity == nil || s.hasOutcome(i)) && (s.skip == nil || !s.skip(block, i))
 		if mine && stamped {
 			s.at = s.stampOf(block, &s.batch, i)
 			mine = !s.at.before(s.from) && !s.precedes(s.at.arrived, s.at.position) &&
