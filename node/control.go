@@ -86,6 +86,7 @@ func (n *Node) controlHandler() http.Handler {
 		jsonHandler(func(*http.Request) (any, error) { return n.runningStatus() }))
 	mux.HandleFunc("POST /v1/feedback", jsonHandler(n.handleFeedback))
 	mux.HandleFunc("POST /v1/leave", jsonHandler(n.handleLeave))
+	mux.HandleFunc("GET /v1/comparison", n.handleComparison)
 	n.serveData(mux)
 	n.serveRetention(mux)
 	n.serveBudget(mux)

@@ -36,7 +36,7 @@ type Command struct {
 	AllTables bool `help:"Import the file into every table whose columns it has, such as one table for each label."`
 
 	Part   string `help:"Put all rows into one split: train, validation or held. Default: divide the rows according to --shares." enum:"train,validation,held," default:""`
-	Shares string `help:"Percentages of rows for train/validation/held. Default: 80/20/0." placeholder:"N/N/N"`
+	Shares string `help:"Percentages of rows for train/validation/held. Default: 80/20/0, or 80/10/10 with testSplit." placeholder:"N/N/N"`
 	Labels string `help:"The IDX file of labels. FILE is then the IDX file of images." placeholder:"FILE" type:"path"`
 	rowsfile.Flags
 	rowsfile.BadRowsFlag

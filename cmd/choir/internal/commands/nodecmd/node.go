@@ -11,6 +11,8 @@ type Command struct {
 	Reseal resealCommand `cmd:"" help:"Change how the node's keys are encrypted."`
 	Head   headCommand   `cmd:"" help:"Save the newest signed audit log head that the node has seen."`
 
+	Compare compareCommand `cmd:"" help:"Check whether the federated model beats training on this node alone."`
+
 	Retire  retireCommand  `cmd:"" help:"Hand the privacy ledger over to a new node, and stop joining private jobs."`
 	Succeed succeedCommand `cmd:"" help:"After restoring another node's backup, take over that node's privacy spending."`
 
