@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"google.golang.org/protobuf/proto"
-
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
@@ -18,13 +16,13 @@ import (
 func (f *Federation) TableSchema(
 	ctx context.Context, t *cli.Terminal, job *choirv1.JobStatus,
 ) (*schemas.Schema, error) {
-	spec := proto.CloneOf(cmp.Or(job.PendingSpec, job.Spec, &choirv1.JobSpec{}))
+	spec := cmp.Or(job.PendingSpec, job.Spec, &choirv1.JobSpec{})
 	if jobspec.IsOutline(spec) {
 		whole, err := f.Blob(ctx, t, spec.SchemaBlob, "downloading the schema")
 		if err != nil {
 			return nil, err
 		}
-		jobspec.Fill(spec, whole)
+		spec = &choirv1.JobSpec{Name: spec.Name, Schema: whole}
 	}
 	schema, err := jobspec.Schema(spec)
 	if schema == nil || err != nil {
