@@ -26,6 +26,10 @@ type Updated struct {
 	// NeedsPlan is true if the job's next run needs a non-empty run plan (review.Plan) because the
 	// job was updated.
 	NeedsPlan bool `json:",omitempty"`
+	// Extended is true if proposed values have been added for the next run.
+	Extended bool `json:",omitempty"`
+	// CatchUp is set if the last change added proposed values.
+	CatchUp CatchUp `json:",omitzero"`
 }
 
 // OldSchema identifies a schema that a job update has replaced.
@@ -46,6 +50,18 @@ func (j *Job) hadOtherSchema(version uint64) bool {
 		}
 	}
 	return false
+}
+
+// leaveSpec discards the state that is valid only under the job's previous specification.
+func (j *Job) leaveSpec(was, spec *choirv1.JobSpec, served Release) {
+	j.Voids, j.Unjudged, j.Steps = 0, false, nil
+	j.restartFrom(j.Model)
+	if old := schemaDigest(was); old != schemaDigest(spec) {
+		// The last evaluation round counted rows under the old schema, so its results no longer
+		// apply.
+		j.Review = nil
+		j.OldSchemas = append(slices.Clip(j.OldSchemas), OldSchema{old, served.Version})
+	}
 }
 
 // dropModel discards the job's model, column statistics and record of its best round. It is called
@@ -113,7 +129,7 @@ func (j *Job) planUpdated(
 		return nil
 	}
 	fromScratch := j.startsWithoutBaseline(b) && len(spec.Schema) > 0 &&
-		(j.Statistics.IsZero() || b != nil && j.PrefersAnew())
+		(j.Statistics.IsZero() || b != nil && j.PrefersAnew() && !j.catchesUp(b.Version))
 	switch {
 	case fromScratch && !j.MayRenew() && (j.lastClosed() != nil || spec.Start != nil):
 		return reasons.New(reasons.OnHold, reasons.New(reasons.NeedsStatistics, j.Name))
@@ -122,7 +138,7 @@ func (j *Job) planUpdated(
 	case j.Updated.NeedsPlan && *p == review.Plan{}:
 		p.Why = "it was updated"
 	}
-	j.Updated = &Updated{Over: j.Updated.Over}
+	j.Updated = &Updated{Over: j.Updated.Over, CatchUp: j.Updated.CatchUp}
 	return nil
 }
 

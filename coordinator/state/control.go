@@ -43,6 +43,9 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	if c.Action == actionUpdate && protocol.JobUpdates.In(t.Speaks()) {
 		return t.beginUpdate(j, c)
 	}
+	if c.Action == actionExtend && c.Extension != nil {
+		return t.extendSchema(j, c)
+	}
 	if c.Action == actionRetrain {
 		return t.retrain(j, c)
 	}

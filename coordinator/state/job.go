@@ -181,6 +181,10 @@ type Job struct {
 	// OldSchemas lists the schemas that the job used before its settings were changed, oldest
 	// first.
 	OldSchemas []OldSchema `json:",omitempty"`
+	// Shareable lists the columns for which the job's terms let nodes propose new values.
+	Shareable []string `json:",omitempty"`
+	// Extensions counts how often proposed values were added to the job's schema.
+	Extensions uint64 `json:",omitempty"`
 
 	// Cause is the machine-readable form of the text in Reason: a code and its arguments. It is nil
 	// before protocol version 5. Use [Job.Why] to read it.

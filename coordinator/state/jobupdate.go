@@ -30,6 +30,8 @@ type Update struct {
 
 	// Renews is true if the new job terms allow a later run to collect new column statistics.
 	Renews bool `json:",omitempty"`
+	// Shareable replaces Job.Shareable when the update takes effect.
+	Shareable []string `json:",omitempty"`
 	// Reshapes is true if the job's existing models and statistics cannot be used with the new
 	// settings.
 	Reshapes bool `json:",omitempty"`
@@ -52,12 +54,12 @@ type Update struct {
 }
 
 // UpdateOf returns the job update that a SubmitJob command requests. It sets only the fields
-// `Spec`, `Renews`, `Reshapes` and `Backtest`. The other fields depend on the job's state.
+// `Spec`, `Renews`, `Shareable`, `Reshapes` and `Backtest`. The others depend on the job's state.
 func UpdateOf(c *choirv1.SubmitJob) *Update {
 	// The error is ignored because a valid specification can always be encoded.
 	spec, _ := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec)
 	return &Update{Spec: spec, Renews: c.Renews, Reshapes: c.Reshapes,
-		Backtest: baseline.BacktestOf(c.Backtest)}
+		Backtest: baseline.BacktestOf(c.Backtest), Shareable: c.Reads.GetShareable()}
 }
 
 // MustSpec decodes the update's specification, like [Job.MustSpec].
@@ -90,12 +92,15 @@ func (j *Job) Specs() []*choirv1.JobSpec {
 func (j *Job) HasSettings(c *choirv1.SubmitJob) bool {
 	own := j.MustSpec()
 	own.Rounds = c.Spec.Rounds
-	return c.Renews == j.Renews && proto.Equal(own, c.Spec)
+	return c.Renews == j.Renews && proto.Equal(own, c.Spec) &&
+		slices.Equal(j.Shareable, c.Reads.GetShareable())
 }
 
 // HasUpdate reports whether the job's pending update has the same settings as c.
 func (j *Job) HasUpdate(c *choirv1.SubmitJob) bool {
-	return j.Update != nil && c.Renews == j.Update.Renews && proto.Equal(j.Update.MustSpec(), c.Spec)
+	return j.Update != nil && c.Renews == j.Update.Renews &&
+		proto.Equal(j.Update.MustSpec(), c.Spec) &&
+		slices.Equal(j.Update.Shareable, c.Reads.GetShareable())
 }
 
 // restsAsPlanned reports whether a job is idle until its next regularly scheduled run. It returns
@@ -125,7 +130,7 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	if err != nil {
 		return err
 	}
-	if !bytes.Equal(c.Terms, j.Terms[:]) {
+	if !bytes.Equal(c.Terms, j.Revision()) {
 		return fmt.Errorf("update job %s: %w: an earlier update has just taken effect; try again",
 			j.Name, ErrState)
 	}
@@ -362,7 +367,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 		return err
 	}
 	j.parsed, j.Terms, j.Renews, j.Update = parseSpec(spec), u.Terms, u.Renews, nil
-	j.Backtest = u.Backtest
+	j.Backtest, j.Shareable = u.Backtest, u.Shareable
 	if spec.KeepModels != was.KeepModels {
 		j.Keep = t.modelsToKeep(spec)
 	}
@@ -381,14 +386,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 		t.setReason(j, reasons.New(reasons.AwaitsPeriod))
 	}
 	j.Runs.MayTry, j.Runs.Due, j.Ending.Resumes = false, 0, false
-	j.Voids, j.Unjudged, j.Steps = 0, false, nil
-	j.restartFrom(j.Model)
-	if old := schemaDigest(was); old != schemaDigest(spec) {
-		// The last evaluation round counted rows under the old schema, so its results no longer
-		// apply.
-		j.Review = nil
-		j.OldSchemas = append(slices.Clip(j.OldSchemas), OldSchema{old, served.Version})
-	}
+	j.leaveSpec(was, spec, served)
 	if u.Reshapes {
 		j.dropModel(spec)
 	}

@@ -39,7 +39,7 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	// Commands from older versions of choir have no privacy costs (c.Prices). Those versions wrote
 	// no audit record here, so replaying such a command must not write one either.
 	if c.Prices != nil {
-		j.Terms, j.Renews = terms.Digest(), terms.Scope.Renews
+		j.Terms, j.Renews, j.Shareable = terms.Digest(), terms.Scope.Renews, terms.Scope.Shareable
 		t.record(terms)
 	}
 	return nil

@@ -118,6 +118,8 @@ var kinds = [...]recordKind{
 	KindJobUpdated:    kindOf("job updated", (*history).update),
 	KindUpdateSettled: kindOf("update settled", (*history).settleUpdate),
 
+	KindSchemaExtended: kindOf("schema extended", (*history).extendSchema),
+
 	KindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
 }
 

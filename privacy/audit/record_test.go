@@ -113,6 +113,8 @@ var examples = []example{
 		"01 46 016a 07 02 02 06 04 01 <aa> 01 01 0177"},
 	{&JobUpdated{JobTerms{Job: "j", Spec: dig(0xaa)}}, "01 48 016a <aa>" + strings.Repeat("00", 8)},
 	{&UpdateSettled{"j", false, dig(0xaa), true}, "01 49 016a 00 <aa> 01"},
+	{&SchemaExtended{"j", dig(0xaa), []AddedValues{{"n", "c", []string{"v"}}}},
+		"01 4a 016a <aa> 01 016e 0163 01 0176"},
 	{&Succeeded{Succession{"n", "o", "b"}, 64, dig(0xaa), []byte{9}},
 		"01 38 016e 016f 0162 8001 <aa> 0109"},
 	{&Withdrawn{"c", "n", 1, []byte{9}}, "01 30 0163 016e 02 0109"},

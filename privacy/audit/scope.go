@@ -30,6 +30,8 @@ type Scope struct {
 	// has no model or label. It describes the query in human-readable form.
 	Question string
 	Encoders []Encoder
+	// Shareable lists the columns for which nodes may propose new values; see SchemaExtended.
+	Shareable []string
 }
 
 // Encoder identifies the pretrained model that converts the text in a column into vectors.
@@ -64,19 +66,19 @@ func (s *Scope) visit(v visitor) {
 	if s.IsZero() {
 		v.fail("the optional scope is empty; the field must be non-empty or omitted")
 	}
-	encodes := len(s.Encoders) > 0
-	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || encodes) {
+	lists := len(s.Encoders)+len(s.Shareable) > 0
+	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || lists) {
 		return
 	}
 	v.str(&s.Trainer)
-	if !v.more(s.Renews || s.Question != "" || encodes) {
+	if !v.more(s.Renews || s.Question != "" || lists) {
 		if s.Trainer == "" {
 			v.fail("the optional trainer settings are empty; the field must be non-empty or omitted")
 		}
 		return
 	}
 	v.bool(&s.Renews)
-	if !v.more(s.Question != "" || encodes) {
+	if !v.more(s.Question != "" || lists) {
 		if !s.Renews {
 			v.fail("the optional flag that allows new column statistics is false; the field must be true " +
 				"or omitted")
@@ -84,7 +86,7 @@ func (s *Scope) visit(v visitor) {
 		return
 	}
 	v.str(&s.Question)
-	if !v.more(encodes) {
+	if !v.more(lists) {
 		if s.Question == "" {
 			v.fail("the optional query description is empty; the field must be non-empty or omitted")
 		}
@@ -95,8 +97,15 @@ func (s *Scope) visit(v visitor) {
 		v.str(&e.Name)
 		v.str(&e.Digest)
 	})
-	if len(s.Encoders) == 0 {
-		v.fail("the optional list of encoders is empty; the field must be non-empty or omitted")
+	if !v.more(len(s.Shareable) > 0) {
+		if len(s.Encoders) == 0 {
+			v.fail("the optional list of encoders is empty; the field must be non-empty or omitted")
+		}
+		return
+	}
+	list(v, &s.Shareable, v.str)
+	if len(s.Shareable) == 0 {
+		v.fail("the optional list of shareable columns is empty; the field must be non-empty or omitted")
 	}
 }
 

@@ -115,11 +115,13 @@ func (r *JobTerms) Covers(next *JobTerms) bool {
 		!slices.ContainsFunc(now.Columns, func(name string) bool { return !known[name] }) &&
 		!slices.ContainsFunc(now.Encoders,
 			func(e Encoder) bool { return !slices.Contains(was.Encoders, e) })
+	shares := !slices.ContainsFunc(now.Shareable,
+		func(name string) bool { return !slices.Contains(was.Shareable, name) })
 	nodes := reflect.DeepEqual(asRecorded(was.Where), asRecorded(now.Where)) &&
 		(was.Goal == 0 || now.Goal > 0 && now.Goal <= was.Goal)
 	often := now.EveryMS >= was.EveryMS && now.EveryRounds <= was.EveryRounds
 	sums := r.Masks == Masks{} || next.FixedGroups == r.FixedGroups && next.Repeats == r.Repeats
-	return !was.IsZero() && reads && nodes && often && sums && next.Purpose == r.Purpose &&
+	return !was.IsZero() && reads && shares && nodes && often && sums && next.Purpose == r.Purpose &&
 		now.Trainer == was.Trainer && (r.MayRenew() || !next.MayRenew())
 }
 

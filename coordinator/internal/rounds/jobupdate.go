@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/review"
@@ -44,7 +46,7 @@ func (rs *Rounds) PrepareUpdate(
 	if err := now.keepStart(was); err != nil {
 		return err
 	}
-	cmd.Update, cmd.Terms, cmd.Reshapes = true, j.Terms[:], was.reshapedBy(now)
+	cmd.Update, cmd.Terms, cmd.Reshapes = true, j.Revision(), was.reshapedBy(now)
 	changes, err := job.Changes(was.spec, now.spec)
 	if err != nil {
 		return err
@@ -289,6 +291,11 @@ func (rs *Rounds) DescribeUpdate(
 			how += ", train on recent rows only, and run trials"
 		}
 		out.Changes = append(out.Changes, &choirv1.JobChange{Key: "terms", How: how})
+	}
+	if !slices.Equal(j.Shareable, j.Update.Shareable) {
+		out.Changes = append(out.Changes, &choirv1.JobChange{Key: "terms",
+			How: "nodes may propose new values of " +
+				cmp.Or(strings.Join(j.Update.Shareable, ", "), "no column")})
 	}
 	out.Waits, out.BeginsMs = rs.whyUpdateWaits(ctx, s, j), rs.updateBegins(ctx, s, j)
 	return out, nil

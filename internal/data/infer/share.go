@@ -87,8 +87,7 @@ type tally struct {
 type wordTally struct {
 	set    bool // whether the value is listed in the schema that a user configured
 	rows   int
-	owner  float64 // owner of the first row that has this category or id
-	owners int     // number of distinct row owners, capped at 2
+	owners []float64 // distinct row owners, at most MinProposalOwners
 }
 
 // newTally returns a tally that counts the categories or ids of column k. `set` is the schema that
@@ -126,36 +125,41 @@ func (t *tally) observe(row schemas.Row, owner int) {
 	}
 	w := &t.words[int(row[t.place]-t.first)]
 	w.rows++
-	switch {
-	case owner < 0 || math.IsNaN(row[owner]):
-	case w.owners == 0:
-		w.owner, w.owners = row[owner], 1
-	case w.owner != row[owner]:
-		w.owners = 2
+	if owner >= 0 && !math.IsNaN(row[owner]) && len(w.owners) < MinProposalOwners &&
+		!slices.Contains(w.owners, row[owner]) {
+		w.owners = append(w.owners, row[owner])
 	}
+}
+
+// inspect profiles the selected values of a column, and reports whether they look personal as a
+// whole.
+func (t *tally) inspect(
+	c *schemas.Column, label bool, selected func(wordTally) bool,
+) (p *profile, personal bool) {
+	p = &profile{header: coltype.Of(c.Name), words: map[string]int{}}
+	for i, word := range c.Categories {
+		p.words[word] = t.words[i].rows
+		if selected(t.words[i]) {
+			p.values, p.sample = p.values+1, append(p.sample, word)
+			p.countCharacters(word)
+		}
+	}
+	return p, c.Owner || p.personalValues() != "" || !label && (p.namesPeople() || p.mayBePersonal())
 }
 
 // listable returns the column's categories or ids that are safe to share. A value is considered
 // rare if it occurs in fewer than minRows rows. The result must not be empty, so it always includes
 // the column's first value, which a user configured when the column was created.
 func (t *tally) listable(c *schemas.Column, label bool, minRows int) (words []string) {
-	p := &profile{header: coltype.Of(c.Name), words: map[string]int{}}
-	for i, word := range c.Categories {
-		p.words[word] = t.words[i].rows
-		if w := t.words[i]; !w.set && (label || w.rows >= minRows) {
-			p.values, p.sample = p.values+1, append(p.sample, word)
-			p.countCharacters(word)
-		}
-	}
-	personal := c.Owner || p.personalValues() != "" ||
-		!label && (p.namesPeople() || p.mayBePersonal())
+	p, personal := t.inspect(c, label,
+		func(w wordTally) bool { return !w.set && (label || w.rows >= minRows) })
 	for i, word := range c.Categories {
 		switch w := t.words[i]; {
 		case w.set, i == 0:
 		case personal, w.rows == 0, schemas.IsPlaceholder(word), p.personalValue(word) != "":
 			continue
 		case label && (p.header.Item || !coltype.FullName(word)):
-		case w.rows < minRows, w.owners == 1, !p.listable(word):
+		case w.rows < minRows, len(w.owners) == 1, !p.listable(word):
 			continue
 		}
 		words = append(words, word)

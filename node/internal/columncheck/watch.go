@@ -48,6 +48,7 @@ type Watch struct {
 	rowsProtected func() bool
 	log           *slog.Logger
 	file          sealedfile.File
+	proposer      proposer
 
 	// running is true while Watch.Run is active. Large tables are then scanned in the background by
 	// Watch.Run, and not by Watch.Findings.
@@ -118,7 +119,7 @@ func Open(
 ) *Watch {
 	w := &Watch{tables: tables, rowsProtected: rowsProtected, log: log,
 		file: sealedfile.In(dir, stateFile, box),
-		sent: map[string][]int64{}}
+		sent: map[string][]int64{}, proposer: proposer{wake: make(chan struct{}, 1)}}
 	err := w.file.ReadJSON(&w.jobs)
 	for _, j := range w.jobs {
 		if err == nil {
@@ -334,11 +335,14 @@ func (w *Watch) logChanges(before, now Findings) {
 	}
 }
 
-// Run keeps the findings up to date until ctx is cancelled. While the node is paused, Run scans the
-// tables only after a caller has asked for findings.
+// Run keeps the findings and proposals up to date until ctx is cancelled. While the node is paused,
+// Run scans the tables only after a caller has asked for findings.
 func (w *Watch) Run(ctx context.Context, paused func() bool) {
 	w.running.Store(true)
 	defer w.running.Store(false)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { w.runProposals(ctx, paused) })
 	for ctx.Err() == nil {
 		asked := w.requested.Swap(false)
 		for _, j := range w.latest() {

@@ -2709,7 +2709,9 @@ type PollReply struct {
 	Figures bool `protobuf:"varint,120,opt,name=figures,proto3" json:"figures,omitempty"`
 	// The models in PollRequest.versions that come from a masked, private or unknown job.
 	ProtectedModels []string `protobuf:"bytes,121,rep,name=protected_models,json=protectedModels,proto3" json:"protected_models,omitempty"`
-	TakesOnward     bool     `protobuf:"varint,140,opt,name=takes_onward,json=takesOnward,proto3" json:"takes_onward,omitempty"` // set with a task; true if this coordinator supports PollRequest.onward
+	// The jobs in PollRequest.keeps for which the node may send Condition.proposals.
+	Shareable   []*ShareableColumns `protobuf:"bytes,210,rep,name=shareable,proto3" json:"shareable,omitempty"`
+	TakesOnward bool                `protobuf:"varint,140,opt,name=takes_onward,json=takesOnward,proto3" json:"takes_onward,omitempty"` // set with a task; true if this coordinator supports PollRequest.onward
 	// The digests in PollRequest.parts whose content is omitted from the task.
 	Omitted       [][]byte   `protobuf:"bytes,141,rep,name=omitted,proto3" json:"omitted,omitempty"`
 	Enclosure     *Enclosure `protobuf:"bytes,142,opt,name=enclosure,proto3" json:"enclosure,omitempty"`
@@ -2862,6 +2864,13 @@ func (x *PollReply) GetFigures() bool {
 func (x *PollReply) GetProtectedModels() []string {
 	if x != nil {
 		return x.ProtectedModels
+	}
+	return nil
+}
+
+func (x *PollReply) GetShareable() []*ShareableColumns {
+	if x != nil {
+		return x.Shareable
 	}
 	return nil
 }
@@ -3341,7 +3350,7 @@ type Task struct {
 	Reviewed []uint32 `protobuf:"varint,83,rep,packed,name=reviewed,proto3" json:"reviewed,omitempty"`
 	// True if the last reviewed candidate is the served model, which the others must beat.
 	AgainstServed bool `protobuf:"varint,84,opt,name=against_served,json=againstServed,proto3" json:"against_served,omitempty"`
-	// In recurring jobs, the digest of the job terms, which changes with each job update.
+	// In recurring jobs, a digest that changes with each job update and each SchemaExtension.
 	Terms []byte `protobuf:"bytes,85,opt,name=terms,proto3" json:"terms,omitempty"`
 	// In evaluation rounds with a review, true if the update also has the counts from which the
 	// baseline is computed; see internal/eval/baseline.
@@ -13683,7 +13692,7 @@ type SubmitJob struct {
 	// True if the terms of a masked or private job allow statistics to be collected again.
 	Renews        bool      `protobuf:"varint,81,opt,name=renews,proto3" json:"renews,omitempty"`
 	Reshapes      bool      `protobuf:"varint,82,opt,name=reshapes,proto3" json:"reshapes,omitempty"`                                // with update, true if the job's existing models are incompatible with spec
-	Terms         []byte    `protobuf:"bytes,83,opt,name=terms,proto3" json:"terms,omitempty"`                                       // with update, the digest of the job terms against which reshapes was computed
+	Terms         []byte    `protobuf:"bytes,83,opt,name=terms,proto3" json:"terms,omitempty"`                                       // with update, Task.terms of the job against which reshapes was computed
 	Backtest      *Backtest `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"`                                // see SubmitJobRequest.backtest
 	TableSettings []byte    `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"` // see SubmitJobRequest.table_settings
 	unknownFields protoimpl.UnknownFields
@@ -13811,9 +13820,10 @@ type Reads struct {
 	Table   string                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
 	Columns []string               `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty"`
 	// Number of additional columns whose names were omitted for lack of space.
-	MoreColumns   uint32 `protobuf:"varint,3,opt,name=more_columns,json=moreColumns,proto3" json:"more_columns,omitempty"`
-	Label         string `protobuf:"bytes,4,opt,name=label,proto3" json:"label,omitempty"`
-	Question      string `protobuf:"bytes,130,opt,name=question,proto3" json:"question,omitempty"` // human-readable description of a query
+	MoreColumns   uint32   `protobuf:"varint,3,opt,name=more_columns,json=moreColumns,proto3" json:"more_columns,omitempty"`
+	Label         string   `protobuf:"bytes,4,opt,name=label,proto3" json:"label,omitempty"`
+	Question      string   `protobuf:"bytes,130,opt,name=question,proto3" json:"question,omitempty"`   // human-readable description of a query
+	Shareable     []string `protobuf:"bytes,210,rep,name=shareable,proto3" json:"shareable,omitempty"` // the columns for which nodes may propose new values
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13881,6 +13891,13 @@ func (x *Reads) GetQuestion() string {
 		return x.Question
 	}
 	return ""
+}
+
+func (x *Reads) GetShareable() []string {
+	if x != nil {
+		return x.Shareable
+	}
+	return nil
 }
 
 // Prices holds a job's privacy costs as Rényi divergences at the orders defined in privacy/dp, in
@@ -15856,7 +15873,8 @@ type ControlJob struct {
 	Term          uint64    `protobuf:"varint,21,opt,name=term,proto3" json:"term,omitempty"`                   // for "again", the leader's term
 	Baseline      *Baseline `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"`            // for "again"; absent if the model has no release
 	// For "again"; absent if the run reads all rows and continues from the current model.
-	Plan          *RunPlan `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`
+	Plan          *RunPlan         `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`
+	Extension     *SchemaExtension `protobuf:"bytes,210,opt,name=extension,proto3" json:"extension,omitempty"` // for the action "extend", which also has time_ms and term
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15954,6 +15972,151 @@ func (x *ControlJob) GetPlan() *RunPlan {
 	return nil
 }
 
+func (x *ControlJob) GetExtension() *SchemaExtension {
+	if x != nil {
+		return x.Extension
+	}
+	return nil
+}
+
+// SchemaExtension adds values that nodes have proposed to the schema of a job whose run is due.
+type SchemaExtension struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      []byte                 `protobuf:"bytes,1,opt,name=revision,proto3" json:"revision,omitempty"`                        // Task.terms of the job that the leader extended
+	Schema        []byte                 `protobuf:"bytes,2,opt,name=schema,proto3" json:"schema,omitempty"`                            // replaces JobSpec.schema
+	SchemaBlob    []byte                 `protobuf:"bytes,3,opt,name=schema_blob,json=schemaBlob,proto3" json:"schema_blob,omitempty"`  // replaces JobSpec.schema_blob
+	DropsStart    bool                   `protobuf:"varint,4,opt,name=drops_start,json=dropsStart,proto3" json:"drops_start,omitempty"` // true if the job's starting model does not fit the new schema
+	Added         []*AddedValues         `protobuf:"bytes,5,rep,name=added,proto3" json:"added,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SchemaExtension) Reset() {
+	*x = SchemaExtension{}
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SchemaExtension) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SchemaExtension) ProtoMessage() {}
+
+func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
+func (*SchemaExtension) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+}
+
+func (x *SchemaExtension) GetRevision() []byte {
+	if x != nil {
+		return x.Revision
+	}
+	return nil
+}
+
+func (x *SchemaExtension) GetSchema() []byte {
+	if x != nil {
+		return x.Schema
+	}
+	return nil
+}
+
+func (x *SchemaExtension) GetSchemaBlob() []byte {
+	if x != nil {
+		return x.SchemaBlob
+	}
+	return nil
+}
+
+func (x *SchemaExtension) GetDropsStart() bool {
+	if x != nil {
+		return x.DropsStart
+	}
+	return false
+}
+
+func (x *SchemaExtension) GetAdded() []*AddedValues {
+	if x != nil {
+		return x.Added
+	}
+	return nil
+}
+
+// AddedValues lists the values that one node's proposal added to a column.
+type AddedValues struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Column        string                 `protobuf:"bytes,2,opt,name=column,proto3" json:"column,omitempty"`
+	Values        []string               `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddedValues) Reset() {
+	*x = AddedValues{}
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddedValues) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddedValues) ProtoMessage() {}
+
+func (x *AddedValues) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
+func (*AddedValues) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+}
+
+func (x *AddedValues) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *AddedValues) GetColumn() string {
+	if x != nil {
+		return x.Column
+	}
+	return ""
+}
+
+func (x *AddedValues) GetValues() []string {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 type EndJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -15968,7 +16131,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15980,7 +16143,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15993,7 +16156,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *EndJob) GetJob() string {
@@ -16059,7 +16222,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16071,7 +16234,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16084,7 +16247,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -16141,7 +16304,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16153,7 +16316,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16166,7 +16329,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -16201,7 +16364,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16213,7 +16376,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16226,7 +16389,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -16255,7 +16418,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16267,7 +16430,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16280,7 +16443,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -16318,7 +16481,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16330,7 +16493,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16343,7 +16506,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -16386,7 +16549,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16398,7 +16561,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16411,7 +16574,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -16441,7 +16604,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16453,7 +16616,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16466,7 +16629,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -16503,7 +16666,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16515,7 +16678,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16528,7 +16691,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *RollBack) GetModel() string {
@@ -16572,7 +16735,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16584,7 +16747,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16597,7 +16760,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -16639,7 +16802,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16651,7 +16814,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16664,7 +16827,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -16692,7 +16855,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16704,7 +16867,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16717,7 +16880,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -16741,7 +16904,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16753,7 +16916,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16766,7 +16929,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -16797,7 +16960,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16809,7 +16972,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16822,7 +16985,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -16857,7 +17020,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16869,7 +17032,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16882,7 +17045,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -16910,7 +17073,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16922,7 +17085,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16935,7 +17098,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -16960,7 +17123,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16972,7 +17135,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16985,7 +17148,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 type ListOrdersRequest struct {
@@ -16998,7 +17161,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17010,7 +17173,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17023,7 +17186,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -17050,7 +17213,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17062,7 +17225,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17075,7 +17238,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -17105,7 +17268,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17117,7 +17280,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17130,7 +17293,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -17173,7 +17336,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17185,7 +17348,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17198,7 +17361,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -17243,7 +17406,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17255,7 +17418,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17268,7 +17431,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -17312,7 +17475,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17324,7 +17487,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17337,7 +17500,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -17371,7 +17534,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17383,7 +17546,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17396,7 +17559,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -17423,7 +17586,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17435,7 +17598,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17448,7 +17611,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -17474,7 +17637,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17486,7 +17649,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17499,7 +17662,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -17521,7 +17684,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17533,7 +17696,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17546,7 +17709,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -17566,7 +17729,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17578,7 +17741,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17591,7 +17754,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -17617,7 +17780,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17629,7 +17792,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17642,7 +17805,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -17685,7 +17848,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17697,7 +17860,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17710,7 +17873,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -17744,7 +17907,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17756,7 +17919,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17769,7 +17932,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -17836,7 +17999,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17848,7 +18011,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17861,7 +18024,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -17940,7 +18103,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17952,7 +18115,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17965,7 +18128,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -18015,7 +18178,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18027,7 +18190,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18040,7 +18203,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -18077,7 +18240,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18089,7 +18252,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18102,7 +18265,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -18146,7 +18309,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18158,7 +18321,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18171,7 +18334,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -18212,7 +18375,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18224,7 +18387,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18237,7 +18400,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *OddNode) GetNode() string {
@@ -18267,13 +18430,14 @@ type Condition struct {
 	DiskFreePercent uint32            `protobuf:"varint,4,opt,name=disk_free_percent,json=diskFreePercent,proto3" json:"disk_free_percent,omitempty"` // rounded up to a multiple of 5; 0 if unknown
 	Tables          []*TableCondition `protobuf:"bytes,5,rep,name=tables,proto3" json:"tables,omitempty"`                                             // sorted by name; at most 16
 	Models          []*ModelCondition `protobuf:"bytes,6,rep,name=models,proto3" json:"models,omitempty"`                                             // sorted by name; at most 16
+	Proposals       []*ValueProposal  `protobuf:"bytes,210,rep,name=proposals,proto3" json:"proposals,omitempty"`                                     // at most 256 values in total
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18285,7 +18449,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18298,7 +18462,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -18343,6 +18507,127 @@ func (x *Condition) GetModels() []*ModelCondition {
 	return nil
 }
 
+func (x *Condition) GetProposals() []*ValueProposal {
+	if x != nil {
+		return x.Proposals
+	}
+	return nil
+}
+
+// ShareableColumns lists the columns for which a job's terms allow value proposals.
+type ShareableColumns struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Columns       []string               `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareableColumns) Reset() {
+	*x = ShareableColumns{}
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareableColumns) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareableColumns) ProtoMessage() {}
+
+func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
+func (*ShareableColumns) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+}
+
+func (x *ShareableColumns) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *ShareableColumns) GetColumns() []string {
+	if x != nil {
+		return x.Columns
+	}
+	return nil
+}
+
+// ValueProposal lists categories or items that are frequent on a node, but that a job's schema lacks.
+type ValueProposal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Column        string                 `protobuf:"bytes,2,opt,name=column,proto3" json:"column,omitempty"`
+	Values        []string               `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"` // most frequent first; each has at most 128 bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ValueProposal) Reset() {
+	*x = ValueProposal{}
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ValueProposal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ValueProposal) ProtoMessage() {}
+
+func (x *ValueProposal) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
+func (*ValueProposal) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+}
+
+func (x *ValueProposal) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *ValueProposal) GetColumn() string {
+	if x != nil {
+		return x.Column
+	}
+	return ""
+}
+
+func (x *ValueProposal) GetValues() []string {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 // NodeCondition is the latest Condition that a node has reported to one coordinator.
 type NodeCondition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -18355,7 +18640,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18367,7 +18652,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18380,7 +18665,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -18422,7 +18707,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18434,7 +18719,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18447,7 +18732,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -18525,7 +18810,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18537,7 +18822,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18550,7 +18835,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -18639,7 +18924,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18651,7 +18936,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18664,7 +18949,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -18710,7 +18995,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18722,7 +19007,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18735,7 +19020,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 type Overview struct {
@@ -18755,7 +19040,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18767,7 +19052,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18780,7 +19065,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *Overview) GetCluster() string {
@@ -18873,7 +19158,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18885,7 +19170,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18898,7 +19183,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -19053,7 +19338,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19065,7 +19350,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19078,7 +19363,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -19120,7 +19405,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19132,7 +19417,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19145,7 +19430,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -19186,7 +19471,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19198,7 +19483,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19211,7 +19496,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *Concern) GetKind() string {
@@ -19466,7 +19751,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x19\n" +
 	"\bheard_ms\x18\x03 \x01(\x03R\aheardMs\x12\x14\n" +
-	"\x05lines\x18\x04 \x03(\tR\x05lines\"\xbd\x05\n" +
+	"\x05lines\x18\x04 \x03(\tR\x05lines\"\xf8\x05\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -19486,7 +19771,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06forget\x18\x15 \x03(\tR\x06forget\x12+\n" +
 	"\x06orders\x187 \x01(\v2\x13.choir.v1.OrderNewsR\x06orders\x12\x18\n" +
 	"\afigures\x18x \x01(\bR\afigures\x12)\n" +
-	"\x10protected_models\x18y \x03(\tR\x0fprotectedModels\x12\"\n" +
+	"\x10protected_models\x18y \x03(\tR\x0fprotectedModels\x129\n" +
+	"\tshareable\x18\xd2\x01 \x03(\v2\x1a.choir.v1.ShareableColumnsR\tshareable\x12\"\n" +
 	"\ftakes_onward\x18\x8c\x01 \x01(\bR\vtakesOnward\x12\x19\n" +
 	"\aomitted\x18\x8d\x01 \x03(\fR\aomitted\x122\n" +
 	"\tenclosure\x18\x8e\x01 \x01(\v2\x13.choir.v1.EnclosureR\tenclosure\"3\n" +
@@ -20436,13 +20722,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\breshapes\x18R \x01(\bR\breshapes\x12\x14\n" +
 	"\x05terms\x18S \x01(\fR\x05terms\x12/\n" +
 	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x12&\n" +
-	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\"\x8d\x01\n" +
+	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\"\xac\x01\n" +
 	"\x05Reads\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12!\n" +
 	"\fmore_columns\x18\x03 \x01(\rR\vmoreColumns\x12\x14\n" +
 	"\x05label\x18\x04 \x01(\tR\x05label\x12\x1b\n" +
-	"\bquestion\x18\x82\x01 \x01(\tR\bquestion\"L\n" +
+	"\bquestion\x18\x82\x01 \x01(\tR\bquestion\x12\x1d\n" +
+	"\tshareable\x18\xd2\x01 \x03(\tR\tshareable\"L\n" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
@@ -20614,7 +20901,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"SignRoster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06signer\x18\x02 \x01(\tR\x06signer\x12\x1c\n" +
-	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x9a\x02\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\xd4\x02\n" +
 	"\n" +
 	"ControlJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -20626,7 +20913,20 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\atime_ms\x18\x14 \x01(\x03R\x06timeMs\x12\x12\n" +
 	"\x04term\x18\x15 \x01(\x04R\x04term\x12.\n" +
 	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +
-	"\x04plan\x18P \x01(\v2\x11.choir.v1.RunPlanR\x04plan\"\x9e\x01\n" +
+	"\x04plan\x18P \x01(\v2\x11.choir.v1.RunPlanR\x04plan\x128\n" +
+	"\textension\x18\xd2\x01 \x01(\v2\x19.choir.v1.SchemaExtensionR\textension\"\xb4\x01\n" +
+	"\x0fSchemaExtension\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\fR\brevision\x12\x16\n" +
+	"\x06schema\x18\x02 \x01(\fR\x06schema\x12\x1f\n" +
+	"\vschema_blob\x18\x03 \x01(\fR\n" +
+	"schemaBlob\x12\x1f\n" +
+	"\vdrops_start\x18\x04 \x01(\bR\n" +
+	"dropsStart\x12+\n" +
+	"\x05added\x18\x05 \x03(\v2\x15.choir.v1.AddedValuesR\x05added\"Q\n" +
+	"\vAddedValues\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x06column\x18\x02 \x01(\tR\x06column\x12\x16\n" +
+	"\x06values\x18\x03 \x03(\tR\x06values\"\x9e\x01\n" +
 	"\x06EndJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -20788,14 +21088,22 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tsince_day\x18\x04 \x01(\rR\bsinceDay\"L\n" +
 	"\aOddNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
-	"\acolumns\x18\x02 \x03(\v2\x13.choir.v1.OddColumnR\acolumns\"\xf8\x01\n" +
+	"\acolumns\x18\x02 \x03(\v2\x13.choir.v1.OddColumnR\acolumns\"\xb0\x02\n" +
 	"\tCondition\x12\x1a\n" +
 	"\bwithheld\x18\x01 \x01(\tR\bwithheld\x12\x19\n" +
 	"\bdisk_low\x18\x02 \x01(\bR\adiskLow\x12$\n" +
 	"\x0erests_until_ms\x18\x03 \x01(\x03R\frestsUntilMs\x12*\n" +
 	"\x11disk_free_percent\x18\x04 \x01(\rR\x0fdiskFreePercent\x120\n" +
 	"\x06tables\x18\x05 \x03(\v2\x18.choir.v1.TableConditionR\x06tables\x120\n" +
-	"\x06models\x18\x06 \x03(\v2\x18.choir.v1.ModelConditionR\x06models\"W\n" +
+	"\x06models\x18\x06 \x03(\v2\x18.choir.v1.ModelConditionR\x06models\x126\n" +
+	"\tproposals\x18\xd2\x01 \x03(\v2\x17.choir.v1.ValueProposalR\tproposals\">\n" +
+	"\x10ShareableColumns\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x18\n" +
+	"\acolumns\x18\x02 \x03(\tR\acolumns\"Q\n" +
+	"\rValueProposal\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
+	"\x06column\x18\x02 \x01(\tR\x06column\x12\x16\n" +
+	"\x06values\x18\x03 \x03(\tR\x06values\"W\n" +
 	"\rNodeCondition\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
 	"\tcondition\x18\x02 \x01(\fR\tcondition\x12\x14\n" +
@@ -21009,7 +21317,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 247)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 251)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -21208,59 +21516,63 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*RemoveCoordinator)(nil),         // 194: choir.v1.RemoveCoordinator
 	(*SignRoster)(nil),                // 195: choir.v1.SignRoster
 	(*ControlJob)(nil),                // 196: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 197: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 198: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 199: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 200: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 201: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 202: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 203: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 204: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 205: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 206: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 207: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 208: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 209: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 210: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 211: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 212: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 213: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 214: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 215: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 216: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 217: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 218: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 219: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 220: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 221: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 222: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 223: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 224: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 225: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 226: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 227: choir.v1.RunPlan
-	(*Review)(nil),                    // 228: choir.v1.Review
-	(*ModelReview)(nil),               // 229: choir.v1.ModelReview
-	(*Moments)(nil),                   // 230: choir.v1.Moments
-	(*ColumnReview)(nil),              // 231: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 232: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 233: choir.v1.OddNode
-	(*Condition)(nil),                 // 234: choir.v1.Condition
-	(*NodeCondition)(nil),             // 235: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 236: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 237: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 238: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 239: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 240: choir.v1.Overview
-	(*ModelOverview)(nil),             // 241: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 242: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 243: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 244: choir.v1.Concern
-	nil,                               // 245: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 246: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 247: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 248: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 249: choir.v1.CreateToken.LabelsEntry
+	(*SchemaExtension)(nil),           // 197: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 198: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 199: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 200: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 201: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 202: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 203: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 204: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 205: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 206: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 207: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 208: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 209: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 210: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 211: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 212: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 213: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 214: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 215: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 216: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 217: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 218: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 219: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 220: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 221: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 222: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 223: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 224: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 225: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 226: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 227: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 228: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 229: choir.v1.RunPlan
+	(*Review)(nil),                    // 230: choir.v1.Review
+	(*ModelReview)(nil),               // 231: choir.v1.ModelReview
+	(*Moments)(nil),                   // 232: choir.v1.Moments
+	(*ColumnReview)(nil),              // 233: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 234: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 235: choir.v1.OddNode
+	(*Condition)(nil),                 // 236: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 237: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 238: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 239: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 240: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 241: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 242: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 243: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 244: choir.v1.Overview
+	(*ModelOverview)(nil),             // 245: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 246: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 247: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 248: choir.v1.Concern
+	nil,                               // 249: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 250: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 251: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 252: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 253: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	51,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -21273,7 +21585,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	23,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	164, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	28,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	245, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	249, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	28,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	36,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	28,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -21281,11 +21593,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	31,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	33,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	234, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	236, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	28,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	32,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	232, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	234, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	34,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	34,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	34,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -21297,360 +21609,364 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	45,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	43,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	45,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	218, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	39,  // 35: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
-	42,  // 36: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	28,  // 37: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	28,  // 38: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 39: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	51,  // 40: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	27,  // 41: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	26,  // 42: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	28,  // 43: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	226, // 44: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	226, // 45: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
-	28,  // 46: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 47: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 48: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	47,  // 49: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	53,  // 50: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	52,  // 51: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	45,  // 52: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	55,  // 53: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	28,  // 54: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	58,  // 55: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	28,  // 56: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	59,  // 57: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	60,  // 58: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	26,  // 59: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	26,  // 60: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	40,  // 61: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	41,  // 62: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	68,  // 63: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	26,  // 64: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	66,  // 65: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	92,  // 66: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	226, // 67: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	226, // 68: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	71,  // 69: choir.v1.Release.standing:type_name -> choir.v1.Standing
-	67,  // 70: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	67,  // 71: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	69,  // 72: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	73,  // 73: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	73,  // 74: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	70,  // 75: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
-	73,  // 76: choir.v1.Standing.metric:type_name -> choir.v1.Figure
-	73,  // 77: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
-	34,  // 78: choir.v1.Standing.cause:type_name -> choir.v1.Reason
-	72,  // 79: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
-	69,  // 80: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
-	75,  // 81: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	76,  // 82: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	77,  // 83: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
-	2,   // 84: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	76,  // 85: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	77,  // 86: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	246, // 87: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	84,  // 88: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	247, // 89: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	89,  // 90: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	248, // 91: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	93,  // 92: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	31,  // 93: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	91,  // 94: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	90,  // 95: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	34,  // 96: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	91,  // 97: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	34,  // 98: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	100, // 99: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	107, // 100: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	199, // 101: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	108, // 102: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	199, // 103: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	199, // 104: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	133, // 105: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	128, // 106: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	62,  // 107: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	65,  // 108: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	51,  // 109: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	51,  // 110: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	72,  // 111: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	130, // 112: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	131, // 113: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	135, // 114: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	153, // 115: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	68,  // 116: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	134, // 117: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	227, // 118: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	228, // 119: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	233, // 120: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	51,  // 121: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	51,  // 122: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
-	130, // 123: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	37,  // 124: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	79,  // 125: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	79,  // 126: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	71,  // 127: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	34,  // 128: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	30,  // 129: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 130: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	69,  // 131: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	136, // 132: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	78,  // 133: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 134: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	137, // 135: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	173, // 136: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	140, // 137: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	28,  // 138: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	45,  // 139: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	28,  // 140: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 141: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	153, // 142: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	153, // 143: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	152, // 144: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	151, // 145: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	149, // 146: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	235, // 147: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	37,  // 148: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	75,  // 149: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	34,  // 150: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	33,  // 151: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	30,  // 152: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	31,  // 153: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	34,  // 154: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	34,  // 155: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	26,  // 156: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	163, // 157: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	165, // 158: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	166, // 159: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	167, // 160: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	168, // 161: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	171, // 162: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	177, // 163: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	179, // 164: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	180, // 165: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	181, // 166: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	183, // 167: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	184, // 168: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	185, // 169: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	197, // 170: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	186, // 171: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	187, // 172: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	191, // 173: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	192, // 174: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	193, // 175: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	194, // 176: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	196, // 177: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	198, // 178: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	200, // 179: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	202, // 180: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	209, // 181: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	203, // 182: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	204, // 183: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	162, // 184: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	205, // 185: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	206, // 186: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	207, // 187: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	208, // 188: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	15,  // 189: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	195, // 190: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	172, // 191: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	176, // 192: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	210, // 193: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	211, // 194: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	188, // 195: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	201, // 196: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	159, // 197: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	161, // 198: choir.v1.Command.act:type_name -> choir.v1.Act
-	159, // 199: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	74,  // 200: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	160, // 201: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	164, // 202: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	27,  // 203: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	249, // 204: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	51,  // 205: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	170, // 206: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	225, // 207: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	169, // 208: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	72,  // 209: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	28,  // 210: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 211: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	172, // 212: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	28,  // 213: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	174, // 214: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	173, // 215: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	28,  // 216: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	28,  // 217: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	178, // 218: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	28,  // 219: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	28,  // 220: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	28,  // 221: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	69,  // 222: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	182, // 223: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	175, // 224: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	228, // 225: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	28,  // 226: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	34,  // 227: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	28,  // 228: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	68,  // 229: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	69,  // 230: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	28,  // 231: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	225, // 232: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	227, // 233: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	34,  // 234: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	199, // 235: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	199, // 236: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	216, // 237: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	217, // 238: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	19,  // 239: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	221, // 240: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	218, // 241: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	226, // 242: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	226, // 243: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	229, // 244: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	231, // 245: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	230, // 246: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	230, // 247: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	232, // 248: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	236, // 249: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	237, // 250: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	238, // 251: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	241, // 252: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	244, // 253: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	73,  // 254: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	73,  // 255: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	242, // 256: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	243, // 257: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	71,  // 258: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	73,  // 259: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	73,  // 260: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	16,  // 261: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	18,  // 262: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	24,  // 263: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	19,  // 264: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	29,  // 265: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	54,  // 266: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	57,  // 267: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	61,  // 268: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	64,  // 269: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	47,  // 270: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	80,  // 271: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	82,  // 272: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	85,  // 273: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	87,  // 274: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	94,  // 275: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	96,  // 276: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	98,  // 277: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	101, // 278: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	105, // 279: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	109, // 280: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	111, // 281: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	113, // 282: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	103, // 283: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	115, // 284: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	117, // 285: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	126, // 286: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	128, // 287: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	132, // 288: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	132, // 289: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	64,  // 290: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	61,  // 291: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	138, // 292: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	141, // 293: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	119, // 294: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	121, // 295: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	222, // 296: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	125, // 297: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	124, // 298: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	123, // 299: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	62,  // 300: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	142, // 301: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	144, // 302: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	212, // 303: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	214, // 304: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	219, // 305: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 306: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 307: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 308: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	189, // 309: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	223, // 310: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	21,  // 311: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	13,  // 312: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	40,  // 313: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	146, // 314: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	62,  // 315: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	61,  // 316: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	148, // 317: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	154, // 318: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	156, // 319: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	49,  // 320: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	239, // 321: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	17,  // 322: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	17,  // 323: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	25,  // 324: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	20,  // 325: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	38,  // 326: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	56,  // 327: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	58,  // 328: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	62,  // 329: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	65,  // 330: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	48,  // 331: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	81,  // 332: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	83,  // 333: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	86,  // 334: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	88,  // 335: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	95,  // 336: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	97,  // 337: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	99,  // 338: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	102, // 339: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	106, // 340: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	110, // 341: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	112, // 342: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	114, // 343: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	104, // 344: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	116, // 345: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	118, // 346: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	127, // 347: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	129, // 348: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	133, // 349: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	133, // 350: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	65,  // 351: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	62,  // 352: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	139, // 353: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	62,  // 354: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	120, // 355: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	122, // 356: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	62,  // 357: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	65,  // 358: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	65,  // 359: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	129, // 360: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 361: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	143, // 362: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	145, // 363: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	213, // 364: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	215, // 365: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	220, // 366: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 367: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 368: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 369: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	190, // 370: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	224, // 371: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	22,  // 372: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	14,  // 373: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	41,  // 374: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	147, // 375: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	63,  // 376: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	62,  // 377: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	150, // 378: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	155, // 379: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	157, // 380: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	50,  // 381: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	240, // 382: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	322, // [322:383] is the sub-list for method output_type
-	261, // [261:322] is the sub-list for method input_type
-	261, // [261:261] is the sub-list for extension type_name
-	261, // [261:261] is the sub-list for extension extendee
-	0,   // [0:261] is the sub-list for field type_name
+	220, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	237, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	39,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
+	42,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	28,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	28,  // 39: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 40: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	51,  // 41: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	27,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	26,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	28,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	228, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	228, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	28,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 48: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 49: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	47,  // 50: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	53,  // 51: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	52,  // 52: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	45,  // 53: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	55,  // 54: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	28,  // 55: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	58,  // 56: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	28,  // 57: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	59,  // 58: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	60,  // 59: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	26,  // 60: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	26,  // 61: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	40,  // 62: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	41,  // 63: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	68,  // 64: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	26,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	66,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	92,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	228, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	228, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	71,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
+	67,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	67,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	69,  // 73: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	73,  // 74: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	73,  // 75: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	70,  // 76: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
+	73,  // 77: choir.v1.Standing.metric:type_name -> choir.v1.Figure
+	73,  // 78: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
+	34,  // 79: choir.v1.Standing.cause:type_name -> choir.v1.Reason
+	72,  // 80: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
+	69,  // 81: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
+	75,  // 82: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	76,  // 83: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	77,  // 84: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 85: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	76,  // 86: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	77,  // 87: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	250, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	84,  // 89: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	251, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	89,  // 91: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	252, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	93,  // 93: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	31,  // 94: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	91,  // 95: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	90,  // 96: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	34,  // 97: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	91,  // 98: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	34,  // 99: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	100, // 100: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	107, // 101: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	201, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	108, // 103: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	201, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	201, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	133, // 106: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	128, // 107: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	62,  // 108: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	65,  // 109: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	51,  // 110: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	51,  // 111: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	72,  // 112: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	130, // 113: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	131, // 114: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	135, // 115: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	153, // 116: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	68,  // 117: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	134, // 118: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	229, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	230, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	235, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	51,  // 122: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	51,  // 123: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	130, // 124: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	37,  // 125: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	79,  // 126: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	79,  // 127: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	71,  // 128: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	34,  // 129: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	30,  // 130: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 131: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	69,  // 132: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	136, // 133: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	78,  // 134: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 135: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	137, // 136: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	173, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	140, // 138: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	28,  // 139: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	45,  // 140: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	28,  // 141: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 142: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	153, // 143: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	153, // 144: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	152, // 145: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	151, // 146: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	149, // 147: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	239, // 148: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	37,  // 149: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	75,  // 150: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	34,  // 151: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	33,  // 152: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	30,  // 153: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	31,  // 154: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	34,  // 155: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	34,  // 156: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	26,  // 157: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	163, // 158: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	165, // 159: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	166, // 160: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	167, // 161: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	168, // 162: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	171, // 163: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	177, // 164: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	179, // 165: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	180, // 166: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	181, // 167: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	183, // 168: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	184, // 169: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	185, // 170: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	199, // 171: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	186, // 172: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	187, // 173: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	191, // 174: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	192, // 175: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	193, // 176: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	194, // 177: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	196, // 178: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	200, // 179: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	202, // 180: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	204, // 181: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	211, // 182: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	205, // 183: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	206, // 184: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	162, // 185: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	207, // 186: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	208, // 187: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	209, // 188: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	210, // 189: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	15,  // 190: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	195, // 191: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	172, // 192: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	176, // 193: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	212, // 194: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	213, // 195: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	188, // 196: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	203, // 197: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	159, // 198: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	161, // 199: choir.v1.Command.act:type_name -> choir.v1.Act
+	159, // 200: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	74,  // 201: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	160, // 202: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	164, // 203: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	27,  // 204: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	253, // 205: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	51,  // 206: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	170, // 207: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	227, // 208: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	169, // 209: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	72,  // 210: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	28,  // 211: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 212: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	172, // 213: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	28,  // 214: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	174, // 215: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	173, // 216: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	28,  // 217: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	28,  // 218: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	178, // 219: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	28,  // 220: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	28,  // 221: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	28,  // 222: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	69,  // 223: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	182, // 224: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	175, // 225: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	230, // 226: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	28,  // 227: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	34,  // 228: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	28,  // 229: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	68,  // 230: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	69,  // 231: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	28,  // 232: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	227, // 233: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	229, // 234: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	197, // 235: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	198, // 236: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	34,  // 237: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	201, // 238: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	201, // 239: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	218, // 240: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	219, // 241: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	19,  // 242: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	223, // 243: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	220, // 244: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	228, // 245: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	228, // 246: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	231, // 247: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	233, // 248: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	232, // 249: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	232, // 250: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	234, // 251: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	240, // 252: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	241, // 253: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	238, // 254: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	242, // 255: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	245, // 256: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	248, // 257: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	73,  // 258: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	73,  // 259: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	246, // 260: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	247, // 261: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	71,  // 262: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	73,  // 263: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	73,  // 264: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	16,  // 265: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	18,  // 266: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	24,  // 267: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	19,  // 268: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	29,  // 269: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	54,  // 270: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	57,  // 271: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	61,  // 272: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	64,  // 273: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	47,  // 274: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	80,  // 275: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	82,  // 276: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	85,  // 277: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	87,  // 278: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	94,  // 279: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	96,  // 280: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	98,  // 281: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	101, // 282: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	105, // 283: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	109, // 284: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	111, // 285: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	113, // 286: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	103, // 287: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	115, // 288: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	117, // 289: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	126, // 290: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	128, // 291: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	132, // 292: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	132, // 293: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	64,  // 294: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	61,  // 295: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	138, // 296: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	141, // 297: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	119, // 298: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	121, // 299: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	224, // 300: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	125, // 301: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	124, // 302: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	123, // 303: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	62,  // 304: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	142, // 305: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	144, // 306: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	214, // 307: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	216, // 308: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	221, // 309: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 310: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 311: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 312: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	189, // 313: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	225, // 314: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	21,  // 315: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	13,  // 316: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	40,  // 317: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	146, // 318: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	62,  // 319: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	61,  // 320: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	148, // 321: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	154, // 322: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	156, // 323: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	49,  // 324: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	243, // 325: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	17,  // 326: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	17,  // 327: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	25,  // 328: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	20,  // 329: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	38,  // 330: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	56,  // 331: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	58,  // 332: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	62,  // 333: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	65,  // 334: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	48,  // 335: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	81,  // 336: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	83,  // 337: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	86,  // 338: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	88,  // 339: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	95,  // 340: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	97,  // 341: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	99,  // 342: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	102, // 343: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	106, // 344: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	110, // 345: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	112, // 346: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	114, // 347: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	104, // 348: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	116, // 349: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	118, // 350: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	127, // 351: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	129, // 352: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	133, // 353: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	133, // 354: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	65,  // 355: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	62,  // 356: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	139, // 357: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	62,  // 358: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	120, // 359: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	122, // 360: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	62,  // 361: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	65,  // 362: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	65,  // 363: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	129, // 364: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 365: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	143, // 366: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	145, // 367: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	215, // 368: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	217, // 369: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	222, // 370: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 371: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 372: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 373: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	190, // 374: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	226, // 375: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	22,  // 376: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	14,  // 377: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	41,  // 378: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	147, // 379: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	63,  // 380: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	62,  // 381: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	150, // 382: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	155, // 383: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	157, // 384: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	50,  // 385: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	244, // 386: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	326, // [326:387] is the sub-list for method output_type
+	265, // [265:326] is the sub-list for method input_type
+	265, // [265:265] is the sub-list for extension type_name
+	265, // [265:265] is the sub-list for extension extendee
+	0,   // [0:265] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -21728,7 +22044,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   247,
+			NumMessages:   251,
 			NumExtensions: 0,
 			NumServices:   19,
 		},
