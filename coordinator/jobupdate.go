@@ -46,6 +46,9 @@ func (c *Coordinator) update(
 			doing, name,
 			protocol.SwitchToMasking.Version(), s.Speaks())
 	}
+	if err := c.rounds.KeepProposedValues(s, j, req); err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
+	}
 	if _, err := c.checkJob(ctx, doing, req, func() error { return nil }); err != nil {
 		return nil, err
 	}
@@ -55,7 +58,7 @@ func (c *Coordinator) update(
 	if err := c.rounds.PrepareUpdate(ctx, j, cmd, req); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
 	}
-	if err := c.completeSubmission(ctx, doing, cmd); err != nil {
+	if err := c.completeSubmission(ctx, doing, cmd, req.Spec); err != nil {
 		return nil, err
 	}
 	done := func(s *state.State) bool {

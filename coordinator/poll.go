@@ -123,6 +123,7 @@ func (c nodesService) pollReply(
 	})
 	reply.Figures = monitor.WhyNoMetrics(s) == ""
 	reply.ProtectedModels = monitor.ProtectedModels(s, req.Versions, reply.Releases)
+	reply.Shareable = shareableFor(s, node, req.Keeps, c.deps.Now())
 	reply.BusyMs = uint32(c.presence.WorstCaseLatency() / time.Millisecond)
 	return reply, nil
 }

@@ -45,11 +45,13 @@ func isPublicBlob(s *state.State, id state.Digest) bool {
 			}
 		}
 	}
-	// A job's schema is public too. Check this last, because it requires decoding every job's
-	// specification, which is slow.
+	// A job's current and pending schemas are public too. Check this last, because it requires
+	// decoding every job's specification, which is slow.
 	for _, j := range s.Jobs {
-		if schemaBlob(j.MustSpec()) == id {
-			return true
+		for _, spec := range j.Specs() {
+			if schemaBlob(spec) == id {
+				return true
+			}
 		}
 	}
 	return false

@@ -64,7 +64,7 @@ func (c *Coordinator) submit(
 		return nil, rpcError("submit job", err)
 	}
 	cmd.Renews = protocol.RunPlans.In(c.replica.State().Speaks()) && renewsByDefault(req.Spec)
-	if err := c.completeSubmission(ctx, "submit job", cmd); err != nil {
+	if err := c.completeSubmission(ctx, "submit job", cmd, req.Spec); err != nil {
 		return nil, err
 	}
 	if err := c.requireOfficer(ctx); err != nil {
@@ -121,9 +121,10 @@ func (c *Coordinator) checkJob(
 
 // completeSubmission fills in the remaining fields of a SubmitJob command, such as the privacy
 // costs. The job terms are later derived from these fields (in state.Apply). If the command is too
-// large for a Raft log entry, the schema is moved into a blob.
+// large for a Raft log entry, the schema is moved into a blob. `whole` is cmd.Spec with its full
+// schema.
 func (c *Coordinator) completeSubmission(
-	ctx context.Context, doing string, cmd *choirv1.SubmitJob,
+	ctx context.Context, doing string, cmd *choirv1.SubmitJob, whole *choirv1.JobSpec,
 ) (err error) {
 	speaks := c.replica.State().Speaks()
 	if len(cmd.Spec.StartModel) > 0 || protocol.PrivacyBudgets.In(speaks) {
@@ -131,7 +132,10 @@ func (c *Coordinator) completeSubmission(
 		cmd.Prices, err = state.Prices(cmd.Spec)
 	}
 	if err == nil && protocol.ScopedApprovals.In(speaks) {
-		cmd.Reads, err = state.Reads(cmd.Spec)
+		cmd.Reads, err = state.Reads(whole)
+	}
+	if err == nil && protocol.ValueProposals.In(speaks) {
+		cmd.Reads.Shareable, err = shareableColumns(c.replica.State(), cmd)
 	}
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument, "%s: %v", doing, err)

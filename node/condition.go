@@ -35,6 +35,9 @@ const permissionTTL = 3 * time.Minute
 func (n *Node) updatePermission(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	n.permission.Store(&reportPermission{reply.Figures, req.Versions, reply.ProtectedModels,
 		time.Now()})
+	if req.Keeps != nil { // a poll during a task lists no jobs
+		n.trainer.Columns.AllowProposals(reply.Shareable)
+	}
 	for _, name := range reply.ProtectedModels {
 		n.live.Withhold(name, req.Versions[name])
 	}
@@ -148,7 +151,7 @@ func (n *Node) condition() *choirv1.Condition {
 	if known {
 		c.DiskFreePercent = 5 * uint32(max(math.Ceil(20*float64(free)/float64(size)), 1))
 	}
-	c.Tables = n.tableConditions()
+	c.Tables, c.Proposals = n.tableConditions(), n.trainer.Columns.Proposals()
 	if n.server == nil {
 		return c
 	}

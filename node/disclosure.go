@@ -36,7 +36,7 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 	for _, m := range c.Models {
 		lines = append(lines, modelDisclosures(m)...)
 	}
-	return lines
+	return append(lines, n.trainer.Columns.DescribeProposals()...)
 }
 
 // explainWithheld explains to the node owner why the node sends no metrics to the coordinators. If

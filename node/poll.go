@@ -97,13 +97,14 @@ func (n *Node) dropEndedJobs(req *choirv1.PollRequest, reply *choirv1.PollReply)
 
 // beforePoll renews the certificate if renewal is due, and returns a context for the poll. The
 // context is cancelled when the next renewal is due. It is also cancelled when the node has a
-// change to report about a release, a masked round or its schedule.
+// change to report about a release, a masked round, its value proposals or its schedule.
 func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelFunc) {
 	n.member.RenewIfDue(ctx)
 	n.member.WarnOfRootExpiry()
 	due := max(n.member.RenewalDue().Sub(n.deps.Now()), n.client.Timeout(time.Second))
 	ctx, cancel := context.WithTimeout(ctx, due)
 	n.releases.OnChange(cancel)
+	n.trainer.Columns.OnProposals(cancel)
 	n.sessions.OnPending(cancel)
 	release := context.AfterFunc(n.schedule.Unchanged(), cancel)
 	return ctx, func() { release(); cancel() }

@@ -278,6 +278,8 @@ func summarizeRecord(rec audit.Record) string {
 		return summary
 	case *audit.JobUpdated:
 		return rec.Terms.Job + ", by " + rec.Terms.By
+	case *audit.SchemaExtended:
+		return rec.Job + ": " + oversight.DescribeExtension(rec)
 	case *audit.OrdersConfirmed:
 		return plural(len(rec.Confirmations), "signed response", "signed responses") +
 			" from nodes to erasure or recall orders"

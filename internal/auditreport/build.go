@@ -171,6 +171,8 @@ func (r *builder) readJob(record audit.Record) {
 		r.readUpdate(r.job(x.Terms.Job), x)
 	case *audit.UpdateSettled:
 		r.settleUpdate(r.job(x.Job), x)
+	case *audit.SchemaExtended:
+		r.add(&r.job(x.Job).Events, "%s", oversight.DescribeExtension(x))
 	case *audit.StartModel:
 		r.add(&r.job(x.Job).Events, audit.UncoveredStart)
 	case *audit.Baseline:

@@ -63,6 +63,9 @@ func newOutsideRounds() OutsideRounds {
 				"exact. This report lists each query under Jobs."},
 			{"Trainer errors", "The last lines of output from a failed external trainer, which may " +
 				"contain rows. Sent only if the node owner enables share_errors."},
+			{"Value proposals", "New categories or items that at least 10 customers have, or 10 rows if " +
+				"the rows have no customer id. Sent only for columns that both the node owner and a plain " +
+				"job's terms mark as shareable. Added values stay in the audit log and cannot be erased."},
 		},
 		SwitchedOff: []string{
 			"If an officer caps epsilon or requires secure aggregation, a node stops sending all of the " +

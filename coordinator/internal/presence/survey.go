@@ -39,7 +39,7 @@ func (p *Tracker) Survey(
 // invited again and checks the new terms. j may be nil.
 func (s Statuses) dropOutdated(j *state.Job) {
 	for node, one := range s {
-		if j != nil && one.unfitTerms != "" && one.unfitTerms != string(j.Terms[:]) {
+		if j != nil && one.unfitTerms != "" && one.unfitTerms != string(j.Revision()) {
 			one.Unfit, one.Spent, one.Preparing = nil, false, false
 			s[node] = one
 		}

@@ -35,6 +35,9 @@ func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) e
 		rs.WhyAwaitsSets(ctx, s, j) != nil {
 		return rs.Replica.WaitForChange(ctx, scheduleCheckInterval)
 	}
+	if rs.addProposedValues(ctx, s, j, now, term) {
+		return nil
+	}
 	p, err := rs.ParsedJob(j)
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 		t.Model, t.Shadowed = start[:], !r.Shadow.IsZero()
 	}
 	if t.Job.EveryMs > 0 {
-		t.Terms = j.Terms[:]
+		t.Terms = j.Revision()
 	}
 	if r.Masks != nil {
 		t.Grouping = r.Masks.Grouping

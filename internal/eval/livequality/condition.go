@@ -44,6 +44,7 @@ func Sanitize(c *choirv1.Condition) *choirv1.Condition {
 		return out
 	}
 	out.DiskFreePercent = min(c.DiskFreePercent, 100)
+	out.Proposals = LimitProposals(c.Proposals)
 	for _, t := range truncate(c.Tables, MaxTables) {
 		out.Tables = append(out.Tables, &choirv1.TableCondition{Table: printable(t.GetTable()),
 			ImportedMs: max(t.GetImportedMs(), 0), ArrivedMs: max(t.GetArrivedMs(), 0),

@@ -58,6 +58,7 @@ func (t *Terms) updatable() []Line {
 		{"Sums", t.grouping()},
 		{"Statistics", t.renewal()},
 		{"Trainer", t.trainer()},
+		{"New values", t.proposals()},
 	}
 }
 

@@ -42,6 +42,14 @@ func (t *Terms) Lines() []Line {
 	return lines
 }
 
+func (t *Terms) proposals() string {
+	if len(t.Shareable) == 0 {
+		return "nodes propose none"
+	}
+	return "nodes may propose frequent values of " + join(t.Shareable, ", ") +
+		"; added values are logged and cannot be erased"
+}
+
 func (t *Terms) currentLines() []Line {
 	lines := []Line{
 		{"Purpose", t.purpose()},
@@ -62,6 +70,9 @@ func (t *Terms) currentLines() []Line {
 	}
 	if t.Renews {
 		lines = append(lines, Line{"Statistics", t.renewal()})
+	}
+	if len(t.Shareable) > 0 {
+		lines = append(lines, Line{"New values", t.proposals()})
 	}
 	if t.Trainer != "" {
 		lines = append(lines, Line{"Trainer", t.trainer()})

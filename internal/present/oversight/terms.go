@@ -64,6 +64,9 @@ type Terms struct {
 	// Renews is true if a masked or private job may collect its column statistics more than once.
 	Renews bool `json:"renews_statistics,omitempty"`
 
+	// Shareable lists the columns for which nodes may propose new values.
+	Shareable []string `json:"shareable,omitempty"`
+
 	Start string `json:"start,omitempty"` // source of the initial model; empty if trained from scratch
 
 	// Until is the last day on which the latest approval is valid. It is empty if the approval does
@@ -150,6 +153,7 @@ func (t *Terms) setFromRecord(r *audit.JobTerms) {
 	t.Where, t.Goal, t.MinimumCohort = s.Where, s.Goal, r.MinimumCohort
 	t.Rounds, t.EverySeconds, t.EveryRounds = r.Rounds, s.EveryMS/1000, s.EveryRounds
 	t.HideAmong, t.Colluders, t.Renews = r.Masks.HideAmong, r.Masks.Colluders, s.Renews
+	t.Shareable = s.Shareable
 	p, err := r.Mechanism()
 	if err != nil || !p.Protects() {
 		return
