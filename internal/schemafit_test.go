@@ -28,7 +28,7 @@ func TestLines(t *testing.T) {
 	if strings.Contains(external, "job update") || !strings.Contains(external, "a different name") {
 		t.Errorf("an external model: %s", external)
 	}
-	for recurs, cure := range map[bool]string{true: "choir job update j JOBFILE --schema FILE",
+	for recurs, cure := range map[bool]string{true: "choir job update j --merge FILE...",
 		false: "a new job with --schema FILE"} {
 		got := strings.Join(j.Lines("j", "t", recurs, false), "\n")
 		for _, want := range []string{"520 rows because of sold (519 rows), shop (1 row);",

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
@@ -20,6 +21,7 @@ type drift struct {
 	descriptionCounts map[string]int
 	job               string
 	inRows            bool // whether stored rows have drifted, and not only prediction requests
+	unknown           bool // whether there are values that the model does not know
 }
 
 // checkColumns raises one alert for each column with suspicious values. Either the column has
@@ -46,6 +48,9 @@ func (a *assessor) checkColumns() {
 				if a.isRecent(c.Day) {
 					r, _ := a.State.Newest(m.Model)
 					note(n, c.Column, m.Model, r.Job, overview.DescribeDrift(c), !c.Requests)
+					if c.How == "unknown" {
+						byColumn[c.Column].unknown = true
+					}
 				}
 			}
 		}
@@ -82,6 +87,15 @@ func (a *assessor) watchedJobs() map[string]string {
 	return models
 }
 
+// learnHint says how job j can learn the drifted values. Retraining alone does not help with values
+// that the job's schema lacks.
+func (d *drift) learnHint(j *state.Job) string {
+	if d.unknown && !j.Ended() && j.MustSpec().EveryMs > 0 && (j.Update == nil || !j.Update.Reshapes) {
+		return mergeHint(j)
+	}
+	return retrainHint(j)
+}
+
 func (a *assessor) addDrifts(byColumn map[string]*drift) {
 	for _, d := range byColumn {
 		d.nodes, d.models = sortedSet(d.nodes), sortedSet(d.models)
@@ -100,7 +114,7 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 				overview.Nodes(d.nodes), how),
 			Cure: nodeStatusHint + "; if the data source (a calling application or an export) has " +
 				"changed, for example to another unit, correct the source and replace the affected imports; " +
-				"if the values are correct, " + retrainHint(a.State.Jobs[d.job])}
+				"if the values are correct, " + d.learnHint(a.State.Jobs[d.job])}
 		if len(d.models) == 1 {
 			c.Model, c.Job = d.models[0], d.job
 		}
@@ -109,6 +123,10 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 			c.Text = fmt.Sprintf("column %s of %s differs from the training rows on %s: %s", column,
 				overview.Names(d.models), overview.Nodes(d.nodes), how)
 			c.Cure = livequality.SkewHint(c.Job) + "; " + nodeStatusHint
+			if d.unknown {
+				c.Cure = "check how the application spells the values; if they are new, import rows that " +
+					"have them; then " + d.learnHint(a.State.Jobs[d.job])
+			}
 		}
 		a.add(c, d.nodes...)
 	}

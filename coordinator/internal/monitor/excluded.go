@@ -24,9 +24,9 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 		}
 		one := nodeProblem{kind: overview.Excluded, model: model, job: j.Name,
 			text: "excluded from job " + j.Name,
-			fix: "run choir node status on the node to see the cause. If the node has no rows with the " +
-				"job's schema, import some (choir data import --schema SCHEMA FILE). To continue without the " +
-				"node, run choir cluster revoke NODE"}
+			fix: "run choir node status on the node to see the cause. If the job needs a new or changed " +
+				"table, run choir data schema --accept there. If the table has no rows, import some (choir " +
+				"data import FILE). To continue without the node, run choir cluster revoke NODE"}
 		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
 			one.text += ": " + reasonpb.Of(d).String()
 		}

@@ -2,11 +2,13 @@ package monitor
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/schemafit"
@@ -88,16 +90,26 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 	if left := describeUncovered(j); left != "" && spec.EveryMs > 0 && j.Update == nil {
 		add(overview.Schema, "has a schema that does not cover the nodes' rows: "+left,
-			"if the values are correct, add them to the schema named in the job file and run choir "+
-				"job update "+j.Name+" JOBFILE; to list a node's values, run choir data schema on "+
-				"the node")
+			"if the values are correct, "+mergeHint(j))
 	}
+}
+
+// mergeHint says how to add the nodes' new values to the schema of a recurring job.
+func mergeHint(j *state.Job) string {
+	var table struct{ Name string }
+	_ = json.Unmarshal(j.MustSpec().Schema, &table) // without a name, the hint has a placeholder
+	then := "run " + schemafit.MergeCommand(j.Name)
+	if j.Declared().Family.Has(capability.Trainer) {
+		then = "submit a new job whose schema and trainer model include them"
+	}
+	return "ask each owner to run " + schemafit.ExportCommand(cmp.Or(table.Name, "TABLE")) +
+		", then " + then + "; if values are still missing, they are rare or look personal, so owners " +
+		"must add --all and review the file"
 }
 
 // These are the thresholds for the alert about column values that a job's schema does not cover,
 // such as new categories. The alert is raised if at least 30 rows, and at least 1 row in 100, have
-// such values. Nodes never send category names, so a person must add the new categories to the
-// schema.
+// such values.
 const minUncoveredRows, uncoveredOneIn = 30, 100
 
 // newItemsOneIn replaces uncoveredOneIn for a basket recommender, whose nodes serve new items.

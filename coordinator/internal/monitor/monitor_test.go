@@ -341,6 +341,11 @@ func TestAlerts(t *testing.T) {
 			w.drift(w.Nodes[1], "paid", day)
 			w.Nodes[1].Condition.Models[0].Drifted[0].Requests = true
 		},
+		"warning drift: column brand *requests have more unknown*daily --merge": func(w *world) {
+			w.drift(w.Nodes[0], "brand", day)
+			c := w.Nodes[0].Condition.Models[0].Drifted[0]
+			c.Requests, c.How = true, "unknown"
+		},
 		"warning drift: column age * node n0: 100 times larger": func(w *world) {
 			w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "gone", Column: "size"},
 				{Job: "daily", Column: "age", How: "100 times larger"}}

@@ -79,8 +79,7 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 	learn, widen := "submit a new job", "submit a new job with --schema FILE"
 	if recurs {
 		learn = "the next run trains on the corrected rows"
-		widen = "run choir job update " + name + " JOBFILE --schema FILE; also set that schema in " +
-			"JOBFILE, so that later updates keep it"
+		widen = "run " + MergeCommand(name)
 	}
 	if recurs && external {
 		widen = "stop this job and submit a new job for the same model; give the new job a different " +
@@ -105,7 +104,7 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 	}
 	if left := DescribeExcluded(j.LeftOutRows, j.Columns); left != "" && !j.Baskets {
 		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; if the "+
-			"rows are correct, run %s on a node that has them, and then %s",
+			"rows are correct, run %s on each node that has them, and then %s",
 			left, ExportCommand(table), widen))
 	}
 	return lines
@@ -115,6 +114,9 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 func ExportCommand(table string) string {
 	return "choir data schema --table " + table + " -o json > FILE"
 }
+
+// MergeCommand returns the command that adds the files from ExportCommand to a job's schema.
+func MergeCommand(job string) string { return "choir job update " + job + " --merge FILE..." }
 
 // DescribeNewItems replaces DescribeExcluded for a basket recommender. It reads rows in the table's
 // own schema, so only unlisted items affect it.

@@ -3,7 +3,9 @@ package training
 import (
 	"context"
 
+	"choir.example/internal/data/merge"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/review"
 	"choir.example/node/internal/columncheck"
 )
 
@@ -12,6 +14,9 @@ import (
 // detect concept drift (see package review).
 func (w *Trainer) countColumns(s *ParsedJob, stats *schemas.Statistics) ([]int64, error) {
 	counts, err := columncheck.CountExcluded(w.rows.Snapshot(), s.Schema)
+	if err == nil {
+		err = w.discountHidden(s.Schema, counts)
+	}
 	if err != nil {
 		return nil, unreadable(err)
 	}
@@ -23,6 +28,46 @@ func (w *Trainer) countColumns(s *ParsedJob, stats *schemas.Statistics) ([]int64
 		})
 	}
 	return counts.Integers(), err
+}
+
+// discountHidden removes from counts the rare values that choir data schema does not print. Merging
+// its output could not add them, so they would keep the schema alert raised. Hidden values that are
+// frequent still count, by the rule for open columns.
+func (w *Trainer) discountHidden(job *schemas.Schema, counts *review.ColumnCounts) error {
+	var closed []int
+	for i, c := range job.Columns {
+		if len(c.Categories) > 0 && !c.Open && counts.Columns[i].LeftOutValues > 0 {
+			closed = append(closed, i)
+		}
+	}
+	if closed == nil {
+		return nil
+	}
+	table, err := w.Tables.For(job)
+	if err != nil {
+		return err
+	}
+	shared, err := table.SchemaToShare()
+	if err != nil {
+		return err
+	}
+	merged, conflict := merge.Extend(job, merge.Source{Schema: shared})
+	if conflict != nil {
+		return nil // no merge is possible, so every value counts
+	}
+	hidden, err := columncheck.CountExcluded(w.rows.Snapshot(), merged)
+	if err != nil {
+		return err
+	}
+	for _, i := range closed {
+		merged.Columns[i].Open = true
+	}
+	frequent, err := columncheck.CountExcluded(w.rows.Snapshot(), merged)
+	for _, i := range closed {
+		rare := hidden.Columns[i].LeftOutValues - frequent.Columns[i].LeftOutValues
+		counts.Columns[i].LeftOutValues = max(counts.Columns[i].LeftOutValues-rare, 0)
+	}
+	return err
 }
 
 // watchColumns passes a job's column statistics to w.Columns, which checks how well the node's data

@@ -73,6 +73,10 @@ type Submission struct {
 	SchemaFile string
 	Resolved   bool // true if the job uses a default architecture or a default number of rounds
 
+	// LocalNodes names the nodes on which the caller sets the schema itself.
+	LocalNodes []string
+	Excluded   []Exclusion // the nodes that a job update would exclude; set by SendUpdate
+
 	source
 	zoneOmitted bool // true if the schema's time zone was removed to support older choir versions
 }

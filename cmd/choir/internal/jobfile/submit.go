@@ -89,20 +89,40 @@ func (s *Submission) Replace(
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return nil, err
 	}
-	req, note := s.SubmitJobRequest, s.EmbeddingsNote()
-	req.Spec, req.Update, req.RenewStatistics, req.Narrow = nil, req.Spec, renew, narrow
+	if !narrow {
+		if err := s.keepMerged(ctx, f, present); err != nil {
+			return nil, err
+		}
+	}
+	s.RenewStatistics, s.Narrow = renew, narrow
+	reply, err := s.SendUpdate(ctx, f, present, stderr)
+	if err != nil {
+		return nil, err
+	}
+	if note := s.EmbeddingsNote(); note != "" && len(jobspec.Encoders(present.Spec)) == 0 {
+		fmt.Fprintln(stderr, "choir: note:", note)
+	}
+	if note := s.intervalNote(s.Spec); note != "" && s.intervalNote(present.Spec) == "" {
+		fmt.Fprintln(stderr, "choir:", note)
+	}
+	return reply, nil
+}
+
+// SendUpdate lists the nodes that a job update would exclude, and then sends the update.
+func (s *Submission) SendUpdate(
+	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, stderr io.Writer,
+) (*choirv1.SubmitJobReply, error) {
+	if err := s.listExclusions(ctx, f, present, stderr); err != nil {
+		return nil, err
+	}
+	req := s.SubmitJobRequest
+	req.Spec, req.Update = nil, req.Spec
 	defer func() { req.Spec, req.Update = req.Update, nil }()
 	reply, err := f.Operators().SubmitJob(ctx, req)
 	if err != nil {
 		return nil, client.JobError(present.Name, err)
 	}
 	client.PrintWarnings(stderr, reply.Warnings)
-	if note != "" && len(jobspec.Encoders(present.Spec)) == 0 {
-		fmt.Fprintln(stderr, "choir: note:", note)
-	}
-	if note := s.intervalNote(req.Update); note != "" && s.intervalNote(present.Spec) == "" {
-		fmt.Fprintln(stderr, "choir:", note)
-	}
 	return reply, nil
 }
 

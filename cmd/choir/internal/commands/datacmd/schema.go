@@ -26,6 +26,8 @@ type schemaCommand struct {
 	cli.OutputFlag
 	File string `arg:"" optional:"" help:"A YAML or JSON schema to set. If the table already has rows, the new schema may only extend the old one." type:"path"`
 	tableimport.TableFlag
+	Accept bool   `help:"Show the table changes and new tables that the node's jobs need, and apply them after confirmation."`
+	Yes    bool   `help:"For --accept: do not ask for confirmation."`
 	All    bool   `help:"Also show rare values and values that look like personal data. If a table sets grow: true, imports can add such values to its schema."`
 	Draft  string `help:"Infer and print a draft schema for a CSV, JSON Lines, Parquet or .xlsx file, or for a directory of Parquet files or images. No node is needed." placeholder:"FILE" type:"path"`
 	Format string `help:"Format of the --draft file: csv or jsonl. Default: detected automatically." enum:"csv,jsonl," default:""`
@@ -50,12 +52,23 @@ that name. Once a table has rows, a new schema may only add categories, ids, opt
 or an owner column, and widen ranges. A table with grow: true keeps the values that the new schema
 omits. A table with rows also keeps its time zone; to change it, use --zone, with or without FILE.
 
+A job never changes a table. If it needs a new column, a key or a new table, choir node status says
+so, and --accept applies the change. --table limits that to one table.
+
 Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 }
 
 // Run shows, sets or drafts a schema.
 func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
+	case c.Accept && (c.File != "" || c.Draft != "" || c.All || c.Given() ||
+		c.Format+c.Label+c.NodesBy+c.Encoder != "" || c.Flags != rowsfile.Flags{}):
+		return usererr.Usage("--accept gets the schema from the coordinators, so it takes no file "+
+			"and no flags that describe one", "run choir data schema --accept")
+	case c.Accept:
+		return c.accept(ctx, t)
+	case c.Yes:
+		return usererr.Usage("--yes requires --accept", "")
 	case c.Draft != "" && (c.File != "" || c.JSON()):
 		return usererr.Usage("--draft prints a schema in YAML and cannot be used with FILE or -o json",
 			"choir data schema --draft "+filepath.Base(c.Draft)+" > schema.yaml")

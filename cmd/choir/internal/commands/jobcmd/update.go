@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
+	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -22,9 +23,12 @@ type updateCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	jobfile.Overrides
-	Name string `arg:"" help:"The job's name." identifier:""`
-	File string `arg:"" help:"The changed YAML job file." type:"path"`
+	Name string   `arg:"" help:"The job's name." identifier:""`
+	File string   `arg:"" help:"The changed YAML job file. With --merge, a schema file." type:"path"`
+	More []string `arg:"" optional:"" help:"With --merge, more schema files." type:"path"`
 
+	Merge           bool `help:"Add the values and ranges in the given schema files to the job's schema. No job file is needed."`
+	DryRun          bool `help:"Check the update, and list its changes and the nodes that it would exclude, without applying it."`
 	RenewStatistics bool `help:"Add permission to recompute statistics to the terms of a masked or private job. A masked job may then also train on recent rows only, and start trial runs. An update that retrains from scratch always requests this permission."`
 	Narrow          bool `help:"Allow the new schema to remove columns or values, or to narrow a range."`
 }
@@ -43,19 +47,18 @@ officer's approval, while the job continues with its old settings. Stronger secu
 settings end a run in progress, and enabling secure aggregation waits for choir job regroup. If you
 use --schema, also set that schema in the job file.
 
-Example: choir job update purchase job.yaml --schema grown.yaml`
+--merge reads drafts, or the files that owners write with choir data schema -o json. Later updates
+keep the merged values, unless you pass --narrow. Every update first lists the nodes that it would
+exclude.
+
+Example: choir job update purchase --merge north.json south.json`
 }
 
 // Run updates a job.
 func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	file, err := jobfile.ReadContext(ctx, c.File, c.Overrides, t.Err)
+	file, err := c.readJobFile(ctx, t)
 	if err != nil {
-		return c.addSchemaHint(err)
-	}
-	if file.Spec.Name != c.Name {
-		return usererr.WithHint(fmt.Errorf("%s defines job %s, not %s", c.File, file.Spec.Name,
-			c.Name), "set name: "+names.Display(c.Name)+
-			" in the file, or start a new job with choir job submit")
+		return err
 	}
 	f, err := c.Open(t)
 	if err != nil {
@@ -65,12 +68,26 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return client.JobError(c.Name, err)
 	}
-	reply, err := file.Replace(ctx, f, present, c.RenewStatistics, c.Narrow, t.Err)
+	if err := c.checkProtocol(ctx, f); err != nil {
+		return err
+	}
+	var reply *choirv1.SubmitJobReply
+	if c.Merge {
+		paths := append([]string{c.File}, c.More...)
+		if file, err = jobfile.Merged(ctx, f, present, paths, t.Err); err != nil {
+			return err
+		}
+		file.DryRun, file.RenewStatistics = c.DryRun, c.RenewStatistics
+		reply, err = file.SendUpdate(ctx, f, present, t.Err)
+	} else {
+		file.DryRun = c.DryRun
+		reply, err = file.Replace(ctx, f, present, c.RenewStatistics, c.Narrow, t.Err)
+	}
 	if err != nil {
 		return err
 	}
 	v := newUpdateView(reply.Update)
-	if c.Schema != "" && v.Pending {
+	if c.Schema != "" && v.Pending && !c.DryRun {
 		fmt.Fprintf(t.Err, "choir: later updates also need this schema; set schema: %s in %s\n",
 			c.Schema, c.File)
 	}
@@ -79,11 +96,22 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			Name    string `json:"name"`
 			Changed bool   `json:"changed"` // whether this command changed anything
 			*updateView
-		}{c.Name, !reply.Update.Repeated, v})
+			DryRun   bool                `json:"dry_run,omitempty"`
+			Excluded []jobfile.Exclusion `json:"excluded"`
+		}{c.Name, !reply.Update.Repeated && !c.DryRun, v, c.DryRun, file.Excluded})
 	}
 	switch {
 	case !v.Pending && reply.Update.Repeated:
 		fmt.Fprintf(t.Out, "job %s already has these settings; nothing was changed\n", c.Name)
+	case !v.Pending && present.Update == nil && c.DryRun:
+		fmt.Fprintf(t.Out, "dry run: only the table settings of job %s would change\n", c.Name)
+	case !v.Pending && present.Update == nil:
+		fmt.Fprintf(t.Out, "updated the table settings of job %s; owners apply them with choir data "+
+			"schema --accept\n", c.Name)
+	case !v.Pending && c.DryRun:
+		fmt.Fprintf(t.Out, "dry run: the pending update of job %s would be withdrawn\n", c.Name)
+	case c.DryRun:
+		fmt.Fprintf(t.Out, "dry run: job %s would have this update:\n", c.Name)
 	case !v.Pending:
 		fmt.Fprintf(t.Out, "job %s keeps its settings; its pending update was withdrawn\n", c.Name)
 	case reply.Update.Repeated:
@@ -95,6 +123,49 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
+// readJobFile checks the arguments and reads the job file. With --merge, there is none.
+func (c *updateCommand) readJobFile(
+	ctx context.Context, t *cli.Terminal,
+) (*jobfile.Submission, error) {
+	switch {
+	case c.Merge && (c.Narrow || c.Schema != "" || c.Public != ""):
+		return nil, usererr.Usage("--merge cannot be combined with --narrow, --schema or --public",
+			"make that change in a separate update")
+	case c.Merge:
+		return nil, nil
+	case len(c.More) > 0:
+		return nil, usererr.Usage("an update takes one job file", "to merge schemas, add --merge")
+	}
+	file, err := jobfile.ReadContext(ctx, c.File, c.Overrides, t.Err)
+	if err != nil {
+		return nil, c.addSchemaHint(err)
+	}
+	if file.Spec.Name != c.Name {
+		return nil, usererr.WithHint(fmt.Errorf("%s defines job %s, not %s", c.File, file.Spec.Name,
+			c.Name), "set name: "+names.Display(c.Name)+
+			" in the file, or start a new job with choir job submit")
+	}
+	return file, nil
+}
+
+// checkProtocol returns an error if the coordinators are too old for the flags. They would commit a
+// dry run, and forget that values were merged.
+func (c *updateCommand) checkProtocol(ctx context.Context, f *client.Federation) error {
+	if !c.Merge && !c.DryRun {
+		return nil
+	}
+	needs := protocol.TableSettings
+	fleet, err := f.NodesBelowProtocol(ctx, needs.Version())
+	if err != nil {
+		return client.Explain(err)
+	}
+	if !needs.In(fleet.Protocol) {
+		return usererr.WithHint(fmt.Errorf("--merge and --dry-run require protocol version %d",
+			needs.Version()), "upgrade all coordinators")
+	}
+	return nil
+}
+
 // addSchemaHint returns a more helpful error than err if the user passed a schema instead of a job
 // file. Otherwise it returns err.
 func (c *updateCommand) addSchemaHint(err error) error {
@@ -102,7 +173,8 @@ func (c *updateCommand) addSchemaHint(err error) error {
 		return err
 	}
 	return usererr.WithHint(fmt.Errorf("%s is a schema, not a job file", c.File),
-		fmt.Sprintf("run choir job update %s JOBFILE --schema %s", c.Name, c.File))
+		fmt.Sprintf("run choir job update %s JOBFILE --schema %s; or, to add only its values and "+
+			"ranges, add --merge", c.Name, c.File))
 }
 
 // updateView describes a change to a job, made with choir job update, that has not taken effect

@@ -1,0 +1,148 @@
+package jobfile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/merge"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/tablespec"
+	"choir.example/internal/present/overview"
+	"choir.example/internal/protocol"
+	"choir.example/internal/usererr"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Merged returns a job update that adds the values and ranges in the schema files to a job. It
+// keeps the job's other settings, including a pending update, so it needs no job file. Send it with
+// SendUpdate.
+func Merged(
+	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, paths []string,
+	stderr io.Writer,
+) (*Submission, error) {
+	spec := proto.CloneOf(cmp.Or(present.PendingSpec, present.Spec))
+	if spec.GetEveryMs() == 0 || len(spec.Schema) == 0 {
+		return nil, usererr.WithHint(fmt.Errorf("job %s is not a recurring job with a schema",
+			present.Name), "submit a new job with choir job submit")
+	}
+	base, err := schemaOfSpec(ctx, f, spec)
+	if err != nil {
+		return nil, err
+	}
+	sources, err := readSources(base, paths, stderr)
+	if err != nil {
+		return nil, err
+	}
+	settings, err := tablespec.Parse(present.TableSettings)
+	if err != nil {
+		return nil, err
+	}
+	if len(present.TableSettings) == 0 { // an older version submitted the job
+		settings = tablespec.Of(sources[0].Schema)
+		settings.Shareable = nil
+	}
+	base.Grow, base.FoldWidth = settings.Grow, settings.FoldWidth // match spellings as tables do
+	merged, err := merge.Extend(base, sources...)
+	if err != nil {
+		return nil, usererr.WithHint(err, "ask the owner for the output of choir data schema -o json, "+
+			"or remove the column from the file")
+	}
+	settings.Merged = settings.Merged || merged.Digest() != base.Digest()
+	spec.Rounds = spec.EveryRounds
+	s := &Submission{
+		SubmitJobRequest: &choirv1.SubmitJobRequest{Spec: spec, TableSettings: settings.Encode()}}
+	s.setSchema(schemas.WithoutGrowth(merged))
+	return s, nil
+}
+
+// readSources reads the schemas to merge into base, and names the columns that a merge ignores.
+func readSources(
+	base *schemas.Schema, paths []string, stderr io.Writer,
+) (sources []merge.Source, _ error) {
+	for _, path := range paths {
+		schema, err := rowsfile.ReadTableSchema(path)
+		if err != nil {
+			return nil, err
+		}
+		if schema.Name != base.Name && schema.Label != base.Label {
+			return nil, usererr.WithHint(fmt.Errorf("%s describes table %s with label %s, but the job "+
+				"reads table %s with label %s", path, schema.Name, schema.Label, base.Name, base.Label),
+				"ask the owner for the output of choir data schema --table "+base.Name+" -o json")
+		}
+		var extra []string
+		for _, c := range schema.Columns {
+			if schemas.ColumnIndex(base, c.Name) < 0 && !slices.Contains(base.Ignore, c.Name) {
+				extra = append(extra, c.Name)
+			}
+		}
+		if extra != nil {
+			fmt.Fprintf(stderr, "choir: note: a merge adds no columns, so it ignores %s in %s\n",
+				overview.Names(extra), path)
+		}
+		sources = append(sources, merge.Source{Name: path, Schema: schema})
+	}
+	return sources, nil
+}
+
+// keepMerged adds the values and ranges of earlier merges to the schema from the job file.
+func (s *Submission) keepMerged(
+	ctx context.Context, f *client.Federation, present *choirv1.JobStatus,
+) error {
+	stored, err := tablespec.Parse(present.TableSettings)
+	if err != nil || !stored.Merged || s.schema == nil {
+		return err
+	}
+	latest, err := schemaOfSpec(ctx, f, cmp.Or(present.PendingSpec, present.Spec))
+	if err != nil {
+		return err
+	}
+	// Start from the job's lists, because another order would make the job train from scratch.
+	base, kept := *s.schema, schemas.Schema{}
+	base.Columns = slices.Clone(base.Columns)
+	for _, old := range latest.Columns {
+		if k := schemas.ColumnIndex(&base, old.Name); k >= 0 && base.Columns[k].Alike(&old) {
+			base.Columns[k].Categories, kept.Columns = old.Categories, append(kept.Columns, old)
+		}
+	}
+	merged, err := merge.Extend(&base, merge.Source{Name: "the job", Schema: &kept},
+		merge.Source{Name: s.SchemaFile, Schema: s.schema})
+	if err != nil {
+		return usererr.WithHint(err, "to drop the merged values, run choir job update with --narrow")
+	}
+	settings, err := tablespec.Parse(s.TableSettings)
+	settings.Merged = true
+	s.TableSettings = settings.Encode()
+	s.setSchema(merged)
+	return err
+}
+
+// setSchema replaces the schema in the job's specification.
+func (s *Submission) setSchema(schema *schemas.Schema) {
+	jobspec.Fill(s.Spec, schema.Encode())
+	if n := requiredProtocol(s.Spec); n > protocol.Oldest {
+		s.Spec.Protocol = max(s.Spec.Protocol, n)
+	}
+}
+
+// schemaOfSpec returns a job's schema, or nil if it has none. It downloads a large schema.
+func schemaOfSpec(
+	ctx context.Context, f *client.Federation, spec *choirv1.JobSpec,
+) (*schemas.Schema, error) {
+	if !jobspec.IsOutline(spec) {
+		return jobspec.Schema(spec)
+	}
+	whole, err := f.Blob(ctx, &cli.Terminal{Err: io.Discard}, spec.SchemaBlob, "")
+	if err != nil {
+		return nil, err
+	}
+	return schemas.ParseSchema(whole)
+}

@@ -1,0 +1,127 @@
+package tableoffers
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/merge"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/job"
+	"choir.example/node/store"
+)
+
+// extend returns a table's schema (own) with what the offered table has in addition. It only adds,
+// so that two jobs on one table cannot undo each other's changes. The time zone and the shareable
+// settings of existing columns remain the owner's choice.
+//
+// A growing table does not need the job's values and ranges, unless the node's policy has refused
+// the job's schema.
+func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, error) {
+	next := withColumns(own, offered)
+	next.Grow, next.TestSplit = own.Grow || offered.Grow, own.TestSplit || offered.TestSplit
+	if schemas.LabelDelay(own) < schemas.LabelDelay(offered) {
+		next.LabelDelay = offered.LabelDelay
+	}
+	var values []merge.Source
+	if !own.Grow || refused || len(next.Columns) > len(own.Columns) {
+		values = append(values, merge.Source{Name: "the job", Schema: offered})
+	}
+	next, err := merge.Extend(next, values...)
+	if err != nil {
+		return nil, err
+	}
+	if why := store.Misfit(next, job); why != "" {
+		return nil, errors.New(why)
+	}
+	return next, nil
+}
+
+// withColumns returns a copy of own with the offered columns, key, group and aliases.
+func withColumns(own, offered *schemas.Schema) *schemas.Schema {
+	next := *own
+	next.Columns, next.Ignore = slices.Clone(own.Columns), slices.Clone(own.Ignore)
+	// A table with a different key keeps it. No job reads the key.
+	ownKey := slices.ContainsFunc(own.Columns, func(c schemas.Column) bool {
+		k := schemas.ColumnIndex(offered, c.Name)
+		return c.Key && (k < 0 || !offered.Columns[k].Key)
+	})
+	at := 0 // a new column follows the one that precedes it in the offer
+	for _, c := range offered.Columns {
+		c.Key = c.Key && !ownKey
+		switch k := schemas.ColumnIndex(&next, c.Name); {
+		case k >= 0:
+			addSettings(&next.Columns[k], c)
+			at = k + 1
+		case c.Kind != schemas.Key || c.Key || c.Group:
+			c.Required = c.Required && c.Owner // stored rows have no value
+			next.Columns = slices.Insert(next.Columns, at, c)
+			next.Ignore = slices.DeleteFunc(next.Ignore,
+				func(name string) bool { return strings.EqualFold(name, c.Name) })
+			at++
+		}
+	}
+	return &next
+}
+
+// addSettings gives a table's column those settings of the offered column that suit stored rows.
+func addSettings(c *schemas.Column, offered schemas.Column) {
+	if c.Kind != offered.Kind {
+		return
+	}
+	c.Key, c.Group = c.Key || offered.Key, c.Group || offered.Group
+	c.Inherit = c.Inherit || offered.Inherit
+	if offered.KeepsText() && !c.KeepsText() {
+		c.Keep = true
+	}
+	for _, alias := range offered.Aliases {
+		if !slices.Contains(c.Aliases, alias) {
+			c.Aliases = append(slices.Clip(c.Aliases), alias)
+		}
+	}
+}
+
+// describe lists what now adds to was.
+func describe(was, now *schemas.Schema) (lines []string) {
+	existing := *was
+	existing.Columns = nil
+	for _, c := range now.Columns {
+		if schemas.ColumnIndex(was, c.Name) >= 0 {
+			existing.Columns = append(existing.Columns, c)
+		} else {
+			lines = append(lines, fmt.Sprintf("new column %s (%s)", c.Name, traits(now, c)))
+		}
+	}
+	for _, c := range job.SchemaChanges(was, &existing) {
+		lines = append(lines, c.How)
+	}
+	if now.LabelDelay != was.LabelDelay {
+		lines = append(lines, "labelDelay: "+now.LabelDelay)
+	}
+	if now.Grow && !was.Grow {
+		lines = append(lines, "grow: imports may add values and widen ranges")
+	}
+	if now.TestSplit && !was.TestSplit {
+		lines = append(lines, "testSplit: imports reserve some rows for choir node compare")
+	}
+	return lines
+}
+
+// traits lists what an owner must know about a new column.
+func traits(s *schemas.Schema, c schemas.Column) string {
+	all := []string{string(c.Kind)}
+	add := func(has bool, trait string) {
+		if has && trait != all[0] {
+			all = append(all, trait)
+		}
+	}
+	add(c.Name == s.Label, "label")
+	add(c.Key, "key")
+	add(c.Owner, "owner")
+	add(c.Group, "group")
+	add(c.Of != "", "derived from "+c.Of)
+	add(c.KeepsText(), "stores the texts")
+	add(c.Shareable, "shareable: plain jobs may learn its frequent values")
+	return strings.Join(all, ", ")
+}
