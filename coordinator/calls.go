@@ -142,6 +142,8 @@ var calls = map[string]callRule{
 
 	choirv1.Monitoring_GetOverview_FullMethodName: {readers, confirmed},
 
+	choirv1.TableOffers_List_FullMethodName: {byNodes, confirmed},
+
 	choirv1.Queries_Ask_FullMethodName:       {byOperators, command},
 	choirv1.Queries_GetAnswer_FullMethodName: {byOperatorsOrOfficers, confirmed},
 

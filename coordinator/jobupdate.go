@@ -49,6 +49,9 @@ func (c *Coordinator) update(
 	if err := c.rounds.KeepProposedValues(s, j, req); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
 	}
+	if err := c.reusePublicSets(ctx, j, req); err != nil {
+		return nil, rpcError(doing, err)
+	}
 	if _, err := c.checkJob(ctx, doing, req, func() error { return nil }); err != nil {
 		return nil, err
 	}
@@ -67,6 +70,9 @@ func (c *Coordinator) update(
 			(len(cmd.TableSettings) == 0 || bytes.Equal(j.TableSettings, cmd.TableSettings))
 	}
 	repeated := done(s)
+	if req.DryRun {
+		return c.previewUpdate(ctx, s, cmd, repeated)
+	}
 	var err error
 	if !repeated {
 		err = c.proposer.Commit(ctx,

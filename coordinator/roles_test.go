@@ -43,6 +43,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Relays":    {seal.RoleCoordinator},
 
 	"choir.v1.Successions":  {seal.RoleNode},
+	"choir.v1.TableOffers":  {seal.RoleNode},
 	"choir.v1.Rosters":      {seal.RoleNone},
 	"choir.v1.Restorations": {seal.RoleNone}, // callers with an accepted certificate do not need this
 	"choir.v1.Withdrawals":  {seal.RoleNone},

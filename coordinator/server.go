@@ -45,6 +45,7 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterOfficersServer(s, officersService{Coordinator: c})
 	choirv1.RegisterQueriesServer(s, queriesService{Coordinator: c})
 	choirv1.RegisterLineageServer(s, &lineageService{Coordinator: c})
+	choirv1.RegisterTableOffersServer(s, tableOffersService{Coordinator: c})
 	choirv1.RegisterMonitoringServer(s, monitoringService{Coordinator: c})
 	choirv1.RegisterOrdersServer(s, ordersService{Coordinator: c})
 	choirv1.RegisterRolloutsServer(s, rolloutsService{Coordinator: c})

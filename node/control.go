@@ -84,6 +84,7 @@ func (n *Node) controlHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status",
 		jsonHandler(func(*http.Request) (any, error) { return n.runningStatus() }))
+	mux.HandleFunc("GET /v1/schema-changes", jsonHandler(n.handleSchemaChanges))
 	mux.HandleFunc("POST /v1/feedback", jsonHandler(n.handleFeedback))
 	mux.HandleFunc("POST /v1/leave", jsonHandler(n.handleLeave))
 	mux.HandleFunc("GET /v1/comparison", n.handleComparison)

@@ -35,6 +35,7 @@ import (
 	"choir.example/node/internal/personalize"
 	"choir.example/node/internal/releases"
 	"choir.example/node/internal/schedule"
+	"choir.example/node/internal/tableoffers"
 	"choir.example/node/internal/training"
 	"choir.example/node/internal/transport"
 	"choir.example/node/internal/witness"
@@ -63,6 +64,7 @@ type Node struct {
 
 	// The fields in this group handle the stored rows, their privacy budget and their erasure.
 	tables   *store.Tables
+	offers   tableoffers.Cache
 	budget   *Budget
 	eraser   *erasure.Eraser
 	erasures *erasure.Queue

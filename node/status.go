@@ -64,6 +64,9 @@ type Status struct {
 	// Fit lists mismatches between the node's rows and its jobs: data that a job's schema does not
 	// cover, and columns that differ strongly from the rest of the federation.
 	Fit []JobFit `json:"fit,omitempty"`
+	// SchemaChanges lists the table changes that wait for the node owner. Node.Status leaves it
+	// empty, because it does not call the coordinators; see Node.SchemaChanges.
+	SchemaChanges []SchemaChange `json:"schema_changes,omitempty"`
 	// HeadRecords is the number of audit log records covered by the newest log head that the node
 	// has verified.
 	HeadRecords uint64 `json:"head_records,omitempty"`

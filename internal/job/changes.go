@@ -26,7 +26,7 @@ func Changes(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 		return nil, err
 	}
 	settings, err := SettingsChanges(from, to)
-	all := changeList(append(schemaChanges(was, now), settings...))
+	all := changeList(append(SchemaChanges(was, now), settings...))
 	if !bytes.Equal(from.Validation, to.Validation) {
 		all.add("validation", fileChange(from.Validation, to.Validation))
 	}
@@ -133,8 +133,9 @@ func fileChange(was, now []byte) string {
 	return "different rows"
 }
 
-// schemaChanges describes the differences between two schemas. Either may be nil.
-func schemaChanges(was, now *schemas.Schema) (all changeList) {
+// SchemaChanges describes the differences between two schemas. Either may be nil.
+func SchemaChanges(was, now *schemas.Schema) []*choirv1.JobChange {
+	var all changeList
 	if was == nil || now == nil {
 		if was != now {
 			all.add("schema", "only one of the two jobs has a schema")

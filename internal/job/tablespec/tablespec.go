@@ -24,6 +24,9 @@ type Settings struct {
 	Key       []string            `json:"key,omitempty"`
 	Shareable []string            `json:"shareable,omitempty"`
 	Aliases   map[string][]string `json:"aliases,omitempty"`
+	// Merged is true if the job's schema has values from choir job update --merge, which its schema
+	// file may lack.
+	Merged bool `json:"merged,omitempty"`
 }
 
 // Of returns the settings of a table's schema.

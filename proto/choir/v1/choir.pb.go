@@ -422,6 +422,118 @@ func (x *GetAnswerReply) GetSpec() *JobSpec {
 	return nil
 }
 
+type TableOffersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Known         [][]byte               `protobuf:"bytes,1,rep,name=known,proto3" json:"known,omitempty"` // blob ids of the schemas that the node has cached
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableOffersRequest) Reset() {
+	*x = TableOffersRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableOffersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableOffersRequest) ProtoMessage() {}
+
+func (x *TableOffersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableOffersRequest.ProtoReflect.Descriptor instead.
+func (*TableOffersRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TableOffersRequest) GetKnown() [][]byte {
+	if x != nil {
+		return x.Known
+	}
+	return nil
+}
+
+type TableOffer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	SchemaId      []byte                 `protobuf:"bytes,2,opt,name=schema_id,json=schemaId,proto3" json:"schema_id,omitempty"`                // blob id of the job's schema, including any pending job update
+	Schema        []byte                 `protobuf:"bytes,3,opt,name=schema,proto3" json:"schema,omitempty"`                                    // omitted if the request lists schema_id
+	TableSettings []byte                 `protobuf:"bytes,4,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"` // see SubmitJobRequest.table_settings
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableOffer) Reset() {
+	*x = TableOffer{}
+	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableOffer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableOffer) ProtoMessage() {}
+
+func (x *TableOffer) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableOffer.ProtoReflect.Descriptor instead.
+func (*TableOffer) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TableOffer) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *TableOffer) GetSchemaId() []byte {
+	if x != nil {
+		return x.SchemaId
+	}
+	return nil
+}
+
+func (x *TableOffer) GetSchema() []byte {
+	if x != nil {
+		return x.Schema
+	}
+	return nil
+}
+
+func (x *TableOffer) GetTableSettings() []byte {
+	if x != nil {
+		return x.TableSettings
+	}
+	return nil
+}
+
 type LearntRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -430,7 +542,7 @@ type LearntRequest struct {
 
 func (x *LearntRequest) Reset() {
 	*x = LearntRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	mi := &file_choir_v1_choir_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -442,7 +554,7 @@ func (x *LearntRequest) String() string {
 func (*LearntRequest) ProtoMessage() {}
 
 func (x *LearntRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[5]
+	mi := &file_choir_v1_choir_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -455,7 +567,7 @@ func (x *LearntRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearntRequest.ProtoReflect.Descriptor instead.
 func (*LearntRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{5}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{7}
 }
 
 type LearntReply struct {
@@ -471,7 +583,7 @@ type LearntReply struct {
 
 func (x *LearntReply) Reset() {
 	*x = LearntReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	mi := &file_choir_v1_choir_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -483,7 +595,7 @@ func (x *LearntReply) String() string {
 func (*LearntReply) ProtoMessage() {}
 
 func (x *LearntReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[6]
+	mi := &file_choir_v1_choir_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -496,7 +608,7 @@ func (x *LearntReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearntReply.ProtoReflect.Descriptor instead.
 func (*LearntReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{6}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LearntReply) GetReleases() []*LearntRelease {
@@ -532,7 +644,7 @@ type LearntJob struct {
 
 func (x *LearntJob) Reset() {
 	*x = LearntJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[7]
+	mi := &file_choir_v1_choir_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -544,7 +656,7 @@ func (x *LearntJob) String() string {
 func (*LearntJob) ProtoMessage() {}
 
 func (x *LearntJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[7]
+	mi := &file_choir_v1_choir_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -557,7 +669,7 @@ func (x *LearntJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearntJob.ProtoReflect.Descriptor instead.
 func (*LearntJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{7}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LearntJob) GetJob() string {
@@ -585,7 +697,7 @@ type LearntRelease struct {
 
 func (x *LearntRelease) Reset() {
 	*x = LearntRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[8]
+	mi := &file_choir_v1_choir_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +709,7 @@ func (x *LearntRelease) String() string {
 func (*LearntRelease) ProtoMessage() {}
 
 func (x *LearntRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[8]
+	mi := &file_choir_v1_choir_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +722,7 @@ func (x *LearntRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LearntRelease.ProtoReflect.Descriptor instead.
 func (*LearntRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{8}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LearntRelease) GetModel() string {
@@ -647,7 +759,7 @@ type Lesson struct {
 
 func (x *Lesson) Reset() {
 	*x = Lesson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[9]
+	mi := &file_choir_v1_choir_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -659,7 +771,7 @@ func (x *Lesson) String() string {
 func (*Lesson) ProtoMessage() {}
 
 func (x *Lesson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[9]
+	mi := &file_choir_v1_choir_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -672,7 +784,7 @@ func (x *Lesson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lesson.ProtoReflect.Descriptor instead.
 func (*Lesson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{9}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Lesson) GetJob() string {
@@ -713,7 +825,7 @@ type SucceedRequest struct {
 
 func (x *SucceedRequest) Reset() {
 	*x = SucceedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[10]
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +837,7 @@ func (x *SucceedRequest) String() string {
 func (*SucceedRequest) ProtoMessage() {}
 
 func (x *SucceedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[10]
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +850,7 @@ func (x *SucceedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedRequest.ProtoReflect.Descriptor instead.
 func (*SucceedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{10}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SucceedRequest) GetRecord() []byte {
@@ -768,7 +880,7 @@ type SucceedReply struct {
 
 func (x *SucceedReply) Reset() {
 	*x = SucceedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +892,7 @@ func (x *SucceedReply) String() string {
 func (*SucceedReply) ProtoMessage() {}
 
 func (x *SucceedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[11]
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +905,7 @@ func (x *SucceedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedReply.ProtoReflect.Descriptor instead.
 func (*SucceedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{11}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SucceedReply) GetSpent() []byte {
@@ -827,7 +939,7 @@ type SucceedNode struct {
 
 func (x *SucceedNode) Reset() {
 	*x = SucceedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +951,7 @@ func (x *SucceedNode) String() string {
 func (*SucceedNode) ProtoMessage() {}
 
 func (x *SucceedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +964,7 @@ func (x *SucceedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedNode.ProtoReflect.Descriptor instead.
 func (*SucceedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SucceedNode) GetRecord() []byte {
@@ -882,7 +994,7 @@ type EnrolRequest struct {
 
 func (x *EnrolRequest) Reset() {
 	*x = EnrolRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -894,7 +1006,7 @@ func (x *EnrolRequest) String() string {
 func (*EnrolRequest) ProtoMessage() {}
 
 func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -907,7 +1019,7 @@ func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolRequest.ProtoReflect.Descriptor instead.
 func (*EnrolRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EnrolRequest) GetTokenId() string {
@@ -955,7 +1067,7 @@ type EnrolReply struct {
 
 func (x *EnrolReply) Reset() {
 	*x = EnrolReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1079,7 @@ func (x *EnrolReply) String() string {
 func (*EnrolReply) ProtoMessage() {}
 
 func (x *EnrolReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -980,7 +1092,7 @@ func (x *EnrolReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolReply.ProtoReflect.Descriptor instead.
 func (*EnrolReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *EnrolReply) GetChain() [][]byte {
@@ -1010,7 +1122,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1134,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1147,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RenewRequest) GetName() string {
@@ -1076,7 +1188,7 @@ type MembershipRequest struct {
 
 func (x *MembershipRequest) Reset() {
 	*x = MembershipRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +1200,7 @@ func (x *MembershipRequest) String() string {
 func (*MembershipRequest) ProtoMessage() {}
 
 func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +1213,7 @@ func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipRequest.ProtoReflect.Descriptor instead.
 func (*MembershipRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MembershipRequest) GetChain() [][]byte {
@@ -1133,7 +1245,7 @@ type MembershipReply struct {
 
 func (x *MembershipReply) Reset() {
 	*x = MembershipReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1257,7 @@ func (x *MembershipReply) String() string {
 func (*MembershipReply) ProtoMessage() {}
 
 func (x *MembershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1270,7 @@ func (x *MembershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipReply.ProtoReflect.Descriptor instead.
 func (*MembershipReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MembershipReply) GetEnded() bool {
@@ -1192,7 +1304,7 @@ type CatchUpRequest struct {
 
 func (x *CatchUpRequest) Reset() {
 	*x = CatchUpRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1316,7 @@ func (x *CatchUpRequest) String() string {
 func (*CatchUpRequest) ProtoMessage() {}
 
 func (x *CatchUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1329,7 @@ func (x *CatchUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUpRequest.ProtoReflect.Descriptor instead.
 func (*CatchUpRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CatchUpRequest) GetRoster() uint64 {
@@ -1247,7 +1359,7 @@ type CatchUpReply struct {
 
 func (x *CatchUpReply) Reset() {
 	*x = CatchUpReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1371,7 @@ func (x *CatchUpReply) String() string {
 func (*CatchUpReply) ProtoMessage() {}
 
 func (x *CatchUpReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1384,7 @@ func (x *CatchUpReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUpReply.ProtoReflect.Descriptor instead.
 func (*CatchUpReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CatchUpReply) GetChain() []*RosterLink {
@@ -1313,7 +1425,7 @@ type RosterLink struct {
 
 func (x *RosterLink) Reset() {
 	*x = RosterLink{}
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1325,7 +1437,7 @@ func (x *RosterLink) String() string {
 func (*RosterLink) ProtoMessage() {}
 
 func (x *RosterLink) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1338,7 +1450,7 @@ func (x *RosterLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterLink.ProtoReflect.Descriptor instead.
 func (*RosterLink) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RosterLink) GetRoster() []byte {
@@ -1372,7 +1484,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1496,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1509,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *JoinRequest) GetTokenId() string {
@@ -1470,7 +1582,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1594,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1607,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *JoinReply) GetApproved() bool {
@@ -1552,7 +1664,7 @@ type Signature struct {
 
 func (x *Signature) Reset() {
 	*x = Signature{}
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1676,7 @@ func (x *Signature) String() string {
 func (*Signature) ProtoMessage() {}
 
 func (x *Signature) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1689,7 @@ func (x *Signature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signature.ProtoReflect.Descriptor instead.
 func (*Signature) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Signature) GetSigner() string {
@@ -1609,7 +1721,7 @@ type EpochKey struct {
 
 func (x *EpochKey) Reset() {
 	*x = EpochKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1733,7 @@ func (x *EpochKey) String() string {
 func (*EpochKey) ProtoMessage() {}
 
 func (x *EpochKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1746,7 @@ func (x *EpochKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochKey.ProtoReflect.Descriptor instead.
 func (*EpochKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *EpochKey) GetCoordinator() string {
@@ -1684,7 +1796,7 @@ type RoundKey struct {
 
 func (x *RoundKey) Reset() {
 	*x = RoundKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1808,7 @@ func (x *RoundKey) String() string {
 func (*RoundKey) ProtoMessage() {}
 
 func (x *RoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1821,7 @@ func (x *RoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundKey.ProtoReflect.Descriptor instead.
 func (*RoundKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RoundKey) GetJob() string {
@@ -1782,7 +1894,7 @@ type PollRequest struct {
 
 func (x *PollRequest) Reset() {
 	*x = PollRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1794,7 +1906,7 @@ func (x *PollRequest) String() string {
 func (*PollRequest) ProtoMessage() {}
 
 func (x *PollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1807,7 +1919,7 @@ func (x *PollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollRequest.ProtoReflect.Descriptor instead.
 func (*PollRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PollRequest) GetDone() *RoundKey {
@@ -1977,7 +2089,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1989,7 +2101,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2002,7 +2114,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Progress) GetKey() *RoundKey {
@@ -2059,7 +2171,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2071,7 +2183,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2084,7 +2196,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *NodeReport) GetVersion() string {
@@ -2173,7 +2285,7 @@ type ModelReport struct {
 
 func (x *ModelReport) Reset() {
 	*x = ModelReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2185,7 +2297,7 @@ func (x *ModelReport) String() string {
 func (*ModelReport) ProtoMessage() {}
 
 func (x *ModelReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2198,7 +2310,7 @@ func (x *ModelReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReport.ProtoReflect.Descriptor instead.
 func (*ModelReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ModelReport) GetModel() string {
@@ -2273,7 +2385,7 @@ type Serving struct {
 
 func (x *Serving) Reset() {
 	*x = Serving{}
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2397,7 @@ func (x *Serving) String() string {
 func (*Serving) ProtoMessage() {}
 
 func (x *Serving) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2410,7 @@ func (x *Serving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Serving.ProtoReflect.Descriptor instead.
 func (*Serving) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Serving) GetModel() string {
@@ -2381,7 +2493,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2393,7 +2505,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2406,7 +2518,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Reason) GetCode() string {
@@ -2449,7 +2561,7 @@ type Unfit struct {
 
 func (x *Unfit) Reset() {
 	*x = Unfit{}
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +2573,7 @@ func (x *Unfit) String() string {
 func (*Unfit) ProtoMessage() {}
 
 func (x *Unfit) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +2586,7 @@ func (x *Unfit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfit.ProtoReflect.Descriptor instead.
 func (*Unfit) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Unfit) GetJob() string {
@@ -2538,7 +2650,7 @@ type Decline struct {
 
 func (x *Decline) Reset() {
 	*x = Decline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2550,7 +2662,7 @@ func (x *Decline) String() string {
 func (*Decline) ProtoMessage() {}
 
 func (x *Decline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2563,7 +2675,7 @@ func (x *Decline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decline.ProtoReflect.Descriptor instead.
 func (*Decline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Decline) GetKey() *RoundKey {
@@ -2622,7 +2734,7 @@ type TrainerFailure struct {
 
 func (x *TrainerFailure) Reset() {
 	*x = TrainerFailure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2634,7 +2746,7 @@ func (x *TrainerFailure) String() string {
 func (*TrainerFailure) ProtoMessage() {}
 
 func (x *TrainerFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2647,7 +2759,7 @@ func (x *TrainerFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrainerFailure.ProtoReflect.Descriptor instead.
 func (*TrainerFailure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TrainerFailure) GetNode() string {
@@ -2721,7 +2833,7 @@ type PollReply struct {
 
 func (x *PollReply) Reset() {
 	*x = PollReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2733,7 +2845,7 @@ func (x *PollReply) String() string {
 func (*PollReply) ProtoMessage() {}
 
 func (x *PollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +2858,7 @@ func (x *PollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollReply.ProtoReflect.Descriptor instead.
 func (*PollReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PollReply) GetTask() *Task {
@@ -2908,7 +3020,7 @@ type Enclosure struct {
 
 func (x *Enclosure) Reset() {
 	*x = Enclosure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3032,7 @@ func (x *Enclosure) String() string {
 func (*Enclosure) ProtoMessage() {}
 
 func (x *Enclosure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3045,7 @@ func (x *Enclosure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enclosure.ProtoReflect.Descriptor instead.
 func (*Enclosure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Enclosure) GetBase() []byte {
@@ -2961,7 +3073,7 @@ type ProveHeadRequest struct {
 
 func (x *ProveHeadRequest) Reset() {
 	*x = ProveHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3085,7 @@ func (x *ProveHeadRequest) String() string {
 func (*ProveHeadRequest) ProtoMessage() {}
 
 func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3098,7 @@ func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadRequest.ProtoReflect.Descriptor instead.
 func (*ProveHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ProveHeadRequest) GetSizes() []uint64 {
@@ -3024,7 +3136,7 @@ type ProveHeadReply struct {
 
 func (x *ProveHeadReply) Reset() {
 	*x = ProveHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3036,7 +3148,7 @@ func (x *ProveHeadReply) String() string {
 func (*ProveHeadReply) ProtoMessage() {}
 
 func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3049,7 +3161,7 @@ func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadReply.ProtoReflect.Descriptor instead.
 func (*ProveHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ProveHeadReply) GetHead() []byte {
@@ -3093,7 +3205,7 @@ type LogPrefix struct {
 
 func (x *LogPrefix) Reset() {
 	*x = LogPrefix{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3105,7 +3217,7 @@ func (x *LogPrefix) String() string {
 func (*LogPrefix) ProtoMessage() {}
 
 func (x *LogPrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3118,7 +3230,7 @@ func (x *LogPrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPrefix.ProtoReflect.Descriptor instead.
 func (*LogPrefix) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LogPrefix) GetSize() uint64 {
@@ -3154,7 +3266,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3166,7 +3278,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3179,7 +3291,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -3206,7 +3318,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3218,7 +3330,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3231,7 +3343,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -3258,7 +3370,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3382,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3395,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -3361,7 +3473,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3485,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3498,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -3602,7 +3714,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3614,7 +3726,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3627,7 +3739,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExchangeRequest) GetKey() *RoundKey {
@@ -3690,7 +3802,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3702,7 +3814,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3715,7 +3827,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExchangeReply) GetStep() Step {
@@ -3770,7 +3882,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3782,7 +3894,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3795,7 +3907,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RelayRequest) GetNode() string {
@@ -3820,7 +3932,7 @@ type RelayReply struct {
 
 func (x *RelayReply) Reset() {
 	*x = RelayReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3832,7 +3944,7 @@ func (x *RelayReply) String() string {
 func (*RelayReply) ProtoMessage() {}
 
 func (x *RelayReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3845,7 +3957,7 @@ func (x *RelayReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
 func (*RelayReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 // JobSpec describes what to train and how. A field must not be zero unless its comment gives zero a
@@ -3968,7 +4080,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3980,7 +4092,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3993,7 +4105,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *JobSpec) GetName() string {
@@ -4435,7 +4547,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4447,7 +4559,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4460,7 +4572,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -4495,7 +4607,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4619,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4632,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -4550,7 +4662,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4562,7 +4674,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4575,7 +4687,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -4636,7 +4748,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4648,7 +4760,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4661,7 +4773,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -4721,7 +4833,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4733,7 +4845,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4746,7 +4858,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -4830,7 +4942,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +4954,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +4967,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -4887,7 +4999,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4899,7 +5011,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4912,7 +5024,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -4983,7 +5095,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4995,7 +5107,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5008,7 +5120,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -5044,7 +5156,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5056,7 +5168,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5069,7 +5181,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -5109,7 +5221,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5121,7 +5233,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5134,7 +5246,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -5178,7 +5290,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5190,7 +5302,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5203,7 +5315,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -5242,7 +5354,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5254,7 +5366,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5267,7 +5379,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 type ReleaseRequest struct {
@@ -5285,7 +5397,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5409,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5310,7 +5422,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -5388,7 +5500,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5400,7 +5512,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5413,7 +5525,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Release) GetHead() *ProveHeadReply {
@@ -5587,7 +5699,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5599,7 +5711,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5612,7 +5724,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -5669,7 +5781,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5681,7 +5793,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5694,7 +5806,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -5763,7 +5875,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5775,7 +5887,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5788,7 +5900,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Variant) GetName() string {
@@ -5876,7 +5988,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5888,7 +6000,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5901,7 +6013,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -6016,7 +6128,7 @@ type BaselineMetrics struct {
 
 func (x *BaselineMetrics) Reset() {
 	*x = BaselineMetrics{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6028,7 +6140,7 @@ func (x *BaselineMetrics) String() string {
 func (*BaselineMetrics) ProtoMessage() {}
 
 func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6041,7 +6153,7 @@ func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BaselineMetrics.ProtoReflect.Descriptor instead.
 func (*BaselineMetrics) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *BaselineMetrics) GetMetric() int64 {
@@ -6092,7 +6204,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6104,7 +6216,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6117,7 +6229,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Standing) GetMetric() *Figure {
@@ -6190,7 +6302,7 @@ type Backtest struct {
 
 func (x *Backtest) Reset() {
 	*x = Backtest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6202,7 +6314,7 @@ func (x *Backtest) String() string {
 func (*Backtest) ProtoMessage() {}
 
 func (x *Backtest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6215,7 +6327,7 @@ func (x *Backtest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backtest.ProtoReflect.Descriptor instead.
 func (*Backtest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Backtest) GetMetric() string {
@@ -6267,7 +6379,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6279,7 +6391,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6292,7 +6404,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Figure) GetKey() string {
@@ -6337,7 +6449,7 @@ type Measurement struct {
 
 func (x *Measurement) Reset() {
 	*x = Measurement{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6349,7 +6461,7 @@ func (x *Measurement) String() string {
 func (*Measurement) ProtoMessage() {}
 
 func (x *Measurement) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6362,7 +6474,7 @@ func (x *Measurement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
 func (*Measurement) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Measurement) GetTimeMs() int64 {
@@ -6415,7 +6527,7 @@ type TrafficReading struct {
 
 func (x *TrafficReading) Reset() {
 	*x = TrafficReading{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6427,7 +6539,7 @@ func (x *TrafficReading) String() string {
 func (*TrafficReading) ProtoMessage() {}
 
 func (x *TrafficReading) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6440,7 +6552,7 @@ func (x *TrafficReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
 func (*TrafficReading) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *TrafficReading) GetCoordinator() string {
@@ -6490,7 +6602,7 @@ type StepTime struct {
 
 func (x *StepTime) Reset() {
 	*x = StepTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6502,7 +6614,7 @@ func (x *StepTime) String() string {
 func (*StepTime) ProtoMessage() {}
 
 func (x *StepTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6515,7 +6627,7 @@ func (x *StepTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
 func (*StepTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *StepTime) GetStep() Step {
@@ -6545,7 +6657,7 @@ type Straggler struct {
 
 func (x *Straggler) Reset() {
 	*x = Straggler{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6557,7 +6669,7 @@ func (x *Straggler) String() string {
 func (*Straggler) ProtoMessage() {}
 
 func (x *Straggler) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6570,7 +6682,7 @@ func (x *Straggler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
 func (*Straggler) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Straggler) GetNode() string {
@@ -6616,7 +6728,7 @@ type RoundTime struct {
 
 func (x *RoundTime) Reset() {
 	*x = RoundTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6628,7 +6740,7 @@ func (x *RoundTime) String() string {
 func (*RoundTime) ProtoMessage() {}
 
 func (x *RoundTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6641,7 +6753,7 @@ func (x *RoundTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
 func (*RoundTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RoundTime) GetOpenedMs() int64 {
@@ -6697,7 +6809,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6709,7 +6821,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6722,7 +6834,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Usage) GetStartedMs() int64 {
@@ -6787,7 +6899,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6799,7 +6911,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6812,7 +6924,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -6863,7 +6975,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6875,7 +6987,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6888,7 +7000,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -6924,7 +7036,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6936,7 +7048,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6949,7 +7061,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -6976,7 +7088,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6988,7 +7100,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7001,7 +7113,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -7035,7 +7147,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7047,7 +7159,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7060,7 +7172,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -7135,7 +7247,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7147,7 +7259,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7160,7 +7272,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -7178,7 +7290,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7190,7 +7302,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7203,7 +7315,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 type ListNodesRequest struct {
@@ -7216,7 +7328,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7228,7 +7340,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7241,7 +7353,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -7268,7 +7380,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7280,7 +7392,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7293,7 +7405,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -7345,7 +7457,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7357,7 +7469,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7370,7 +7482,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -7526,7 +7638,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7538,7 +7650,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7551,7 +7663,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -7594,7 +7706,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7606,7 +7718,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7619,7 +7731,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Uptake) GetModel() string {
@@ -7691,7 +7803,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7703,7 +7815,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7716,7 +7828,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -7758,7 +7870,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7770,7 +7882,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7783,7 +7895,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -7816,7 +7928,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7828,7 +7940,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7841,7 +7953,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -7859,7 +7971,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7871,7 +7983,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7884,7 +7996,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 type RevokePersonRequest struct {
@@ -7898,7 +8010,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7910,7 +8022,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7923,7 +8035,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -7948,7 +8060,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7960,7 +8072,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7973,7 +8085,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 type ListJoinsRequest struct {
@@ -7984,7 +8096,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7996,7 +8108,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8009,7 +8121,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 type ListJoinsReply struct {
@@ -8021,7 +8133,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8033,7 +8145,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8046,7 +8158,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -8069,7 +8181,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8081,7 +8193,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8094,7 +8206,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -8143,7 +8255,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8155,7 +8267,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8168,7 +8280,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -8200,7 +8312,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8212,7 +8324,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8225,7 +8337,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -8237,7 +8349,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8249,7 +8361,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8262,7 +8374,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -8280,7 +8392,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8292,7 +8404,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8305,7 +8417,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 type ListCertificatesRequest struct {
@@ -8316,7 +8428,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8328,7 +8440,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8341,7 +8453,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 type ListCertificatesReply struct {
@@ -8359,7 +8471,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8371,7 +8483,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8384,7 +8496,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -8427,7 +8539,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8439,7 +8551,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8452,7 +8564,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -8487,7 +8599,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8499,7 +8611,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8512,7 +8624,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -8549,7 +8661,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8561,7 +8673,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8574,7 +8686,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -8620,7 +8732,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8632,7 +8744,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8645,7 +8757,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 type RenewCoordinatorRequest struct {
@@ -8657,7 +8769,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8669,7 +8781,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8682,7 +8794,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -8700,7 +8812,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8712,7 +8824,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8725,7 +8837,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 type AdmitOfficerRequest struct {
@@ -8740,7 +8852,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8752,7 +8864,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8765,7 +8877,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -8804,7 +8916,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8816,7 +8928,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8829,7 +8941,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 type ListJobsRequest struct {
@@ -8842,7 +8954,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8854,7 +8966,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8867,7 +8979,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -8894,7 +9006,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8906,7 +9018,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8919,7 +9031,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -8949,7 +9061,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8961,7 +9073,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8974,7 +9086,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -9025,7 +9137,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9037,7 +9149,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9050,7 +9162,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -9083,7 +9195,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9095,7 +9207,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9108,7 +9220,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -9126,7 +9238,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9138,7 +9250,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9151,7 +9263,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 type DeleteReleaseRequest struct {
@@ -9164,7 +9276,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9176,7 +9288,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9189,7 +9301,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -9214,7 +9326,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9226,7 +9338,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9239,7 +9351,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 type PushRequest struct {
@@ -9257,7 +9369,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9269,7 +9381,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9282,7 +9394,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -9368,7 +9480,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9380,7 +9492,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9393,7 +9505,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -9421,7 +9533,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9433,7 +9545,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9446,7 +9558,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -9480,7 +9592,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9492,7 +9604,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9505,7 +9617,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -9532,7 +9644,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9544,7 +9656,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9557,7 +9669,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -9596,13 +9708,16 @@ type SubmitJobRequest struct {
 	// The parts of the table's schema that the job's schema omits, such as the key, as JSON. They are
 	// dropped before protocol 5. In a job update, an empty value keeps the stored settings.
 	TableSettings []byte `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"`
+	// With update, checks and describes the job update without committing it. Coordinators before
+	// protocol 5 ignore this field, so check the protocol first.
+	DryRun        bool `protobuf:"varint,210,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9614,7 +9729,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9627,7 +9742,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -9693,6 +9808,13 @@ func (x *SubmitJobRequest) GetTableSettings() []byte {
 	return nil
 }
 
+func (x *SubmitJobRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type SubmitJobReply struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -9706,7 +9828,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9718,7 +9840,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9731,7 +9853,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -9772,7 +9894,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9784,7 +9906,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9797,7 +9919,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -9852,7 +9974,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9864,7 +9986,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9877,7 +9999,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *JobChange) GetKey() string {
@@ -9908,7 +10030,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9920,7 +10042,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9933,7 +10055,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -10026,7 +10148,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10038,7 +10160,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10051,7 +10173,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *JobStatus) GetName() string {
@@ -10367,7 +10489,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10379,7 +10501,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10392,7 +10514,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -10453,7 +10575,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10465,7 +10587,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10478,7 +10600,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -10621,7 +10743,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10633,7 +10755,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10646,7 +10768,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -10702,7 +10824,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10714,7 +10836,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10727,7 +10849,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -10804,7 +10926,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10816,7 +10938,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10829,7 +10951,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -10881,7 +11003,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10893,7 +11015,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10906,7 +11028,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -11027,7 +11149,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11039,7 +11161,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11052,7 +11174,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -11133,7 +11255,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11145,7 +11267,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11158,7 +11280,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 type PolicyRequest struct {
@@ -11169,7 +11291,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11181,7 +11303,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11194,7 +11316,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 type Policy struct {
@@ -11216,7 +11338,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11228,7 +11350,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11241,7 +11363,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -11302,7 +11424,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11314,7 +11436,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11327,7 +11449,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -11345,7 +11467,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11357,7 +11479,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11370,7 +11492,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 type ProposeRequest struct {
@@ -11382,7 +11504,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11394,7 +11516,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11407,7 +11529,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -11429,7 +11551,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11441,7 +11563,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11454,7 +11576,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -11504,7 +11626,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11516,7 +11638,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11529,7 +11651,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -11613,7 +11735,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11625,7 +11747,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11638,7 +11760,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -11720,7 +11842,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11732,7 +11854,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11745,7 +11867,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -11899,7 +12021,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11911,7 +12033,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11924,7 +12046,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -11979,7 +12101,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11991,7 +12113,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12004,7 +12126,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *Sighting) GetNode() string {
@@ -12144,7 +12266,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12156,7 +12278,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12169,7 +12291,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -12203,7 +12325,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12215,7 +12337,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12228,7 +12350,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -12255,7 +12377,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12267,7 +12389,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12280,7 +12402,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -12305,7 +12427,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12317,7 +12439,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12330,7 +12452,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 type CommittedReply struct {
@@ -12342,7 +12464,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12354,7 +12476,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12367,7 +12489,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -12437,7 +12559,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12449,7 +12571,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12462,7 +12584,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -13129,7 +13251,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13141,7 +13263,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13154,7 +13276,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -13174,7 +13296,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13186,7 +13308,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13199,7 +13321,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -13231,7 +13353,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13243,7 +13365,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13256,7 +13378,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Act) GetName() string {
@@ -13304,7 +13426,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13316,7 +13438,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13329,7 +13451,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -13352,7 +13474,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13364,7 +13486,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13377,7 +13499,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -13426,7 +13548,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13438,7 +13560,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13451,7 +13573,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -13484,7 +13606,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13496,7 +13618,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13509,7 +13631,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -13533,7 +13655,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13545,7 +13667,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13558,7 +13680,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *CreateToken) GetId() string {
@@ -13616,7 +13738,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13628,7 +13750,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13641,7 +13763,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -13701,7 +13823,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13713,7 +13835,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13726,7 +13848,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -13830,7 +13952,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13842,7 +13964,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13855,7 +13977,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Reads) GetTable() string {
@@ -13913,7 +14035,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13925,7 +14047,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13938,7 +14060,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -13989,7 +14111,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14001,7 +14123,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14014,7 +14136,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -14138,7 +14260,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14150,7 +14272,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14163,7 +14285,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -14220,7 +14342,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14232,7 +14354,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14245,7 +14367,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Share) GetNode() string {
@@ -14276,7 +14398,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14288,7 +14410,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14301,7 +14423,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -14352,7 +14474,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14364,7 +14486,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14377,7 +14499,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -14422,7 +14544,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14434,7 +14556,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14447,7 +14569,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -14493,7 +14615,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14505,7 +14627,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14518,7 +14640,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -14581,7 +14703,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14593,7 +14715,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14606,7 +14728,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *Accepted) GetNode() string {
@@ -14643,7 +14765,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14655,7 +14777,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14668,7 +14790,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -14712,7 +14834,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14724,7 +14846,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14737,7 +14859,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -14805,7 +14927,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14817,7 +14939,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14830,7 +14952,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -14945,7 +15067,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14957,7 +15079,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14970,7 +15092,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -15026,7 +15148,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15038,7 +15160,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15051,7 +15173,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -15137,7 +15259,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15149,7 +15271,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15162,7 +15284,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -15241,7 +15363,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15253,7 +15375,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15266,7 +15388,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -15313,7 +15435,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15325,7 +15447,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15338,7 +15460,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -15357,7 +15479,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15369,7 +15491,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15382,7 +15504,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -15402,7 +15524,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15414,7 +15536,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15427,7 +15549,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -15453,7 +15575,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15465,7 +15587,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15478,7 +15600,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -15498,7 +15620,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15510,7 +15632,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15523,7 +15645,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -15543,7 +15665,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15555,7 +15677,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15568,7 +15690,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -15600,7 +15722,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15612,7 +15734,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15625,7 +15747,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -15689,7 +15811,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15701,7 +15823,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15714,7 +15836,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -15757,7 +15879,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15769,7 +15891,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15782,7 +15904,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -15811,7 +15933,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15823,7 +15945,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15836,7 +15958,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -15881,7 +16003,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15893,7 +16015,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15906,7 +16028,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -15993,7 +16115,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16005,7 +16127,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16018,7 +16140,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -16068,7 +16190,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16080,7 +16202,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16093,7 +16215,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -16131,7 +16253,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16143,7 +16265,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16156,7 +16278,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *EndJob) GetJob() string {
@@ -16222,7 +16344,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16234,7 +16356,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16247,7 +16369,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -16304,7 +16426,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16316,7 +16438,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16329,7 +16451,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -16364,7 +16486,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16376,7 +16498,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16389,7 +16511,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -16418,7 +16540,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16430,7 +16552,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16443,7 +16565,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -16481,7 +16603,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16493,7 +16615,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16506,7 +16628,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -16549,7 +16671,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16561,7 +16683,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16574,7 +16696,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -16604,7 +16726,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16616,7 +16738,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16629,7 +16751,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -16666,7 +16788,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16678,7 +16800,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16691,7 +16813,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *RollBack) GetModel() string {
@@ -16735,7 +16857,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16747,7 +16869,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16760,7 +16882,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -16802,7 +16924,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16814,7 +16936,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16827,7 +16949,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -16855,7 +16977,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16867,7 +16989,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16880,7 +17002,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -16904,7 +17026,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16916,7 +17038,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16929,7 +17051,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -16960,7 +17082,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16972,7 +17094,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16985,7 +17107,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -17020,7 +17142,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17032,7 +17154,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17045,7 +17167,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -17073,7 +17195,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17085,7 +17207,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17098,7 +17220,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -17123,7 +17245,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17135,7 +17257,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17148,7 +17270,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 type ListOrdersRequest struct {
@@ -17161,7 +17283,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17173,7 +17295,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17186,7 +17308,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -17213,7 +17335,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17225,7 +17347,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17238,7 +17360,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -17268,7 +17390,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17280,7 +17402,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17293,7 +17415,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -17336,7 +17458,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17348,7 +17470,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17361,7 +17483,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -17406,7 +17528,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17418,7 +17540,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17431,7 +17553,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -17475,7 +17597,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17487,7 +17609,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17500,7 +17622,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -17534,7 +17656,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17546,7 +17668,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17559,7 +17681,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -17586,7 +17708,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17598,7 +17720,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17611,7 +17733,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -17637,7 +17759,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17649,7 +17771,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17662,7 +17784,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -17684,7 +17806,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17696,7 +17818,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17709,7 +17831,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -17729,7 +17851,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17741,7 +17863,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17754,7 +17876,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -17780,7 +17902,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17792,7 +17914,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17805,7 +17927,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -17848,7 +17970,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17860,7 +17982,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17873,7 +17995,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -17907,7 +18029,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17919,7 +18041,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17932,7 +18054,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -17999,7 +18121,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18011,7 +18133,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18024,7 +18146,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -18103,7 +18225,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18115,7 +18237,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18128,7 +18250,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -18178,7 +18300,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18190,7 +18312,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18203,7 +18325,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -18240,7 +18362,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18252,7 +18374,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18265,7 +18387,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -18309,7 +18431,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18321,7 +18443,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18334,7 +18456,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -18375,7 +18497,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18387,7 +18509,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18400,7 +18522,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *OddNode) GetNode() string {
@@ -18437,7 +18559,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18449,7 +18571,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18462,7 +18584,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -18525,7 +18647,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18537,7 +18659,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18550,7 +18672,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -18579,7 +18701,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18591,7 +18713,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18604,7 +18726,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -18640,7 +18762,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18652,7 +18774,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18665,7 +18787,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -18707,7 +18829,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18719,7 +18841,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18732,7 +18854,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -18810,7 +18932,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18822,7 +18944,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18835,7 +18957,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -18924,7 +19046,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18936,7 +19058,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18949,7 +19071,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -18995,7 +19117,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19007,7 +19129,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19020,7 +19142,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 type Overview struct {
@@ -19040,7 +19162,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19052,7 +19174,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19065,7 +19187,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *Overview) GetCluster() string {
@@ -19158,7 +19280,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19170,7 +19292,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19183,7 +19305,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -19338,7 +19460,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19350,7 +19472,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19363,7 +19485,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -19405,7 +19527,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19417,7 +19539,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19430,7 +19552,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -19471,7 +19593,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19483,7 +19605,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19496,7 +19618,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *Concern) GetKind() string {
@@ -19571,7 +19693,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"O\n" +
 	"\x0eGetAnswerReply\x12\x16\n" +
 	"\x06answer\x18\x01 \x01(\fR\x06answer\x12%\n" +
-	"\x04spec\x18\x02 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\"\x0f\n" +
+	"\x04spec\x18\x02 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\"*\n" +
+	"\x12TableOffersRequest\x12\x14\n" +
+	"\x05known\x18\x01 \x03(\fR\x05known\"z\n" +
+	"\n" +
+	"TableOffer\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x1b\n" +
+	"\tschema_id\x18\x02 \x01(\fR\bschemaId\x12\x16\n" +
+	"\x06schema\x18\x03 \x01(\fR\x06schema\x12%\n" +
+	"\x0etable_settings\x18\x04 \x01(\fR\rtableSettings\"\x0f\n" +
 	"\rLearntRequest\"\xa0\x01\n" +
 	"\vLearntReply\x123\n" +
 	"\breleases\x18\x01 \x03(\v2\x17.choir.v1.LearntReleaseR\breleases\x123\n" +
@@ -20329,7 +20459,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xdb\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf5\x02\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -20341,7 +20471,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x10renew_statistics\x18Q \x01(\bR\x0frenewStatistics\x12\x16\n" +
 	"\x06narrow\x18R \x01(\bR\x06narrow\x12/\n" +
 	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x12&\n" +
-	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\"m\n" +
+	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12\x18\n" +
+	"\adry_run\x18\xd2\x01 \x01(\bR\x06dryRun\"m\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
@@ -21278,7 +21409,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04Sync\x12\x1b.choir.v1.SyncOrdersRequest\x1a\x19.choir.v1.SyncOrdersReply2\x7f\n" +
 	"\aQueries\x12/\n" +
 	"\x03Ask\x12\x14.choir.v1.AskRequest\x1a\x12.choir.v1.AskReply\x12C\n" +
-	"\tGetAnswer\x12\x1a.choir.v1.GetAnswerRequest\x1a\x18.choir.v1.GetAnswerReply0\x012C\n" +
+	"\tGetAnswer\x12\x1a.choir.v1.GetAnswerRequest\x1a\x18.choir.v1.GetAnswerReply0\x012K\n" +
+	"\vTableOffers\x12<\n" +
+	"\x04List\x12\x1c.choir.v1.TableOffersRequest\x1a\x14.choir.v1.TableOffer0\x012C\n" +
 	"\aLineage\x128\n" +
 	"\x06Learnt\x12\x17.choir.v1.LearntRequest\x1a\x15.choir.v1.LearntReply2M\n" +
 	"\vWithdrawals\x12>\n" +
@@ -21317,7 +21450,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 251)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 253)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -21327,643 +21460,647 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*AskReply)(nil),                  // 5: choir.v1.AskReply
 	(*GetAnswerRequest)(nil),          // 6: choir.v1.GetAnswerRequest
 	(*GetAnswerReply)(nil),            // 7: choir.v1.GetAnswerReply
-	(*LearntRequest)(nil),             // 8: choir.v1.LearntRequest
-	(*LearntReply)(nil),               // 9: choir.v1.LearntReply
-	(*LearntJob)(nil),                 // 10: choir.v1.LearntJob
-	(*LearntRelease)(nil),             // 11: choir.v1.LearntRelease
-	(*Lesson)(nil),                    // 12: choir.v1.Lesson
-	(*SucceedRequest)(nil),            // 13: choir.v1.SucceedRequest
-	(*SucceedReply)(nil),              // 14: choir.v1.SucceedReply
-	(*SucceedNode)(nil),               // 15: choir.v1.SucceedNode
-	(*EnrolRequest)(nil),              // 16: choir.v1.EnrolRequest
-	(*EnrolReply)(nil),                // 17: choir.v1.EnrolReply
-	(*RenewRequest)(nil),              // 18: choir.v1.RenewRequest
-	(*MembershipRequest)(nil),         // 19: choir.v1.MembershipRequest
-	(*MembershipReply)(nil),           // 20: choir.v1.MembershipReply
-	(*CatchUpRequest)(nil),            // 21: choir.v1.CatchUpRequest
-	(*CatchUpReply)(nil),              // 22: choir.v1.CatchUpReply
-	(*RosterLink)(nil),                // 23: choir.v1.RosterLink
-	(*JoinRequest)(nil),               // 24: choir.v1.JoinRequest
-	(*JoinReply)(nil),                 // 25: choir.v1.JoinReply
-	(*Signature)(nil),                 // 26: choir.v1.Signature
-	(*EpochKey)(nil),                  // 27: choir.v1.EpochKey
-	(*RoundKey)(nil),                  // 28: choir.v1.RoundKey
-	(*PollRequest)(nil),               // 29: choir.v1.PollRequest
-	(*Progress)(nil),                  // 30: choir.v1.Progress
-	(*NodeReport)(nil),                // 31: choir.v1.NodeReport
-	(*ModelReport)(nil),               // 32: choir.v1.ModelReport
-	(*Serving)(nil),                   // 33: choir.v1.Serving
-	(*Reason)(nil),                    // 34: choir.v1.Reason
-	(*Unfit)(nil),                     // 35: choir.v1.Unfit
-	(*Decline)(nil),                   // 36: choir.v1.Decline
-	(*TrainerFailure)(nil),            // 37: choir.v1.TrainerFailure
-	(*PollReply)(nil),                 // 38: choir.v1.PollReply
-	(*Enclosure)(nil),                 // 39: choir.v1.Enclosure
-	(*ProveHeadRequest)(nil),          // 40: choir.v1.ProveHeadRequest
-	(*ProveHeadReply)(nil),            // 41: choir.v1.ProveHeadReply
-	(*LogPrefix)(nil),                 // 42: choir.v1.LogPrefix
-	(*RoundEnd)(nil),                  // 43: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 44: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 45: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 46: choir.v1.Task
-	(*ExchangeRequest)(nil),           // 47: choir.v1.ExchangeRequest
-	(*ExchangeReply)(nil),             // 48: choir.v1.ExchangeReply
-	(*RelayRequest)(nil),              // 49: choir.v1.RelayRequest
-	(*RelayReply)(nil),                // 50: choir.v1.RelayReply
-	(*JobSpec)(nil),                   // 51: choir.v1.JobSpec
-	(*Examples)(nil),                  // 52: choir.v1.Examples
-	(*LabelMatch)(nil),                // 53: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 54: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 55: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 56: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 57: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 58: choir.v1.Outcome
-	(*Receipt)(nil),                   // 59: choir.v1.Receipt
-	(*Refusal)(nil),                   // 60: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 61: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 62: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 63: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 64: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 65: choir.v1.Release
-	(*Canary)(nil),                    // 66: choir.v1.Canary
-	(*ServingSum)(nil),                // 67: choir.v1.ServingSum
-	(*Variant)(nil),                   // 68: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 69: choir.v1.EvaluationSum
-	(*BaselineMetrics)(nil),           // 70: choir.v1.BaselineMetrics
-	(*Standing)(nil),                  // 71: choir.v1.Standing
-	(*Backtest)(nil),                  // 72: choir.v1.Backtest
-	(*Figure)(nil),                    // 73: choir.v1.Figure
-	(*Measurement)(nil),               // 74: choir.v1.Measurement
-	(*TrafficReading)(nil),            // 75: choir.v1.TrafficReading
-	(*StepTime)(nil),                  // 76: choir.v1.StepTime
-	(*Straggler)(nil),                 // 77: choir.v1.Straggler
-	(*RoundTime)(nil),                 // 78: choir.v1.RoundTime
-	(*Usage)(nil),                     // 79: choir.v1.Usage
-	(*CreateTokenRequest)(nil),        // 80: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 81: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 82: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 83: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 84: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 85: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 86: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 87: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 88: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 89: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 90: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 91: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 92: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 93: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 94: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 95: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 96: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 97: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 98: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 99: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 100: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 101: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 102: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 103: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 104: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 105: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 106: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 107: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 108: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 109: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 110: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 111: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 112: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 113: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 114: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 115: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 116: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 117: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 118: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 119: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 120: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 121: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 122: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 123: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 124: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 125: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 126: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 127: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 128: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 129: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 130: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 131: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 132: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 133: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 134: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 135: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 136: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 137: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 138: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 139: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 140: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 141: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 142: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 143: choir.v1.Policy
-	(*DecideRequest)(nil),             // 144: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 145: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 146: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 147: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 148: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 149: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 150: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 151: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 152: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 153: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 154: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 155: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 156: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 157: choir.v1.CommittedReply
-	(*Command)(nil),                   // 158: choir.v1.Command
-	(*Weights)(nil),                   // 159: choir.v1.Weights
-	(*FileWeights)(nil),               // 160: choir.v1.FileWeights
-	(*Act)(nil),                       // 161: choir.v1.Act
-	(*RestoreCluster)(nil),            // 162: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 163: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 164: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 165: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 166: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 167: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 168: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 169: choir.v1.Reads
-	(*Prices)(nil),                    // 170: choir.v1.Prices
-	(*OpenRound)(nil),                 // 171: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 172: choir.v1.FixGroups
-	(*Share)(nil),                     // 173: choir.v1.Share
-	(*GroupTerms)(nil),                // 174: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 175: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 176: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 177: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 178: choir.v1.Accepted
-	(*CutRound)(nil),                  // 179: choir.v1.CutRound
-	(*Charge)(nil),                    // 180: choir.v1.Charge
-	(*CloseRound)(nil),                // 181: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 182: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 183: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 184: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 185: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 186: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 187: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 188: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 189: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 190: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 191: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 192: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 193: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 194: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 195: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 196: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 197: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 198: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 199: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 200: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 201: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 202: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 203: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 204: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 205: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 206: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 207: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 208: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 209: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 210: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 211: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 212: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 213: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 214: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 215: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 216: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 217: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 218: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 219: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 220: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 221: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 222: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 223: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 224: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 225: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 226: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 227: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 228: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 229: choir.v1.RunPlan
-	(*Review)(nil),                    // 230: choir.v1.Review
-	(*ModelReview)(nil),               // 231: choir.v1.ModelReview
-	(*Moments)(nil),                   // 232: choir.v1.Moments
-	(*ColumnReview)(nil),              // 233: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 234: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 235: choir.v1.OddNode
-	(*Condition)(nil),                 // 236: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 237: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 238: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 239: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 240: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 241: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 242: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 243: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 244: choir.v1.Overview
-	(*ModelOverview)(nil),             // 245: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 246: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 247: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 248: choir.v1.Concern
-	nil,                               // 249: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 250: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 251: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 252: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 253: choir.v1.CreateToken.LabelsEntry
+	(*TableOffersRequest)(nil),        // 8: choir.v1.TableOffersRequest
+	(*TableOffer)(nil),                // 9: choir.v1.TableOffer
+	(*LearntRequest)(nil),             // 10: choir.v1.LearntRequest
+	(*LearntReply)(nil),               // 11: choir.v1.LearntReply
+	(*LearntJob)(nil),                 // 12: choir.v1.LearntJob
+	(*LearntRelease)(nil),             // 13: choir.v1.LearntRelease
+	(*Lesson)(nil),                    // 14: choir.v1.Lesson
+	(*SucceedRequest)(nil),            // 15: choir.v1.SucceedRequest
+	(*SucceedReply)(nil),              // 16: choir.v1.SucceedReply
+	(*SucceedNode)(nil),               // 17: choir.v1.SucceedNode
+	(*EnrolRequest)(nil),              // 18: choir.v1.EnrolRequest
+	(*EnrolReply)(nil),                // 19: choir.v1.EnrolReply
+	(*RenewRequest)(nil),              // 20: choir.v1.RenewRequest
+	(*MembershipRequest)(nil),         // 21: choir.v1.MembershipRequest
+	(*MembershipReply)(nil),           // 22: choir.v1.MembershipReply
+	(*CatchUpRequest)(nil),            // 23: choir.v1.CatchUpRequest
+	(*CatchUpReply)(nil),              // 24: choir.v1.CatchUpReply
+	(*RosterLink)(nil),                // 25: choir.v1.RosterLink
+	(*JoinRequest)(nil),               // 26: choir.v1.JoinRequest
+	(*JoinReply)(nil),                 // 27: choir.v1.JoinReply
+	(*Signature)(nil),                 // 28: choir.v1.Signature
+	(*EpochKey)(nil),                  // 29: choir.v1.EpochKey
+	(*RoundKey)(nil),                  // 30: choir.v1.RoundKey
+	(*PollRequest)(nil),               // 31: choir.v1.PollRequest
+	(*Progress)(nil),                  // 32: choir.v1.Progress
+	(*NodeReport)(nil),                // 33: choir.v1.NodeReport
+	(*ModelReport)(nil),               // 34: choir.v1.ModelReport
+	(*Serving)(nil),                   // 35: choir.v1.Serving
+	(*Reason)(nil),                    // 36: choir.v1.Reason
+	(*Unfit)(nil),                     // 37: choir.v1.Unfit
+	(*Decline)(nil),                   // 38: choir.v1.Decline
+	(*TrainerFailure)(nil),            // 39: choir.v1.TrainerFailure
+	(*PollReply)(nil),                 // 40: choir.v1.PollReply
+	(*Enclosure)(nil),                 // 41: choir.v1.Enclosure
+	(*ProveHeadRequest)(nil),          // 42: choir.v1.ProveHeadRequest
+	(*ProveHeadReply)(nil),            // 43: choir.v1.ProveHeadReply
+	(*LogPrefix)(nil),                 // 44: choir.v1.LogPrefix
+	(*RoundEnd)(nil),                  // 45: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 46: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 47: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 48: choir.v1.Task
+	(*ExchangeRequest)(nil),           // 49: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 50: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 51: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 52: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 53: choir.v1.JobSpec
+	(*Examples)(nil),                  // 54: choir.v1.Examples
+	(*LabelMatch)(nil),                // 55: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 56: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 57: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 58: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 59: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 60: choir.v1.Outcome
+	(*Receipt)(nil),                   // 61: choir.v1.Receipt
+	(*Refusal)(nil),                   // 62: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 63: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 64: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 65: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 66: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 67: choir.v1.Release
+	(*Canary)(nil),                    // 68: choir.v1.Canary
+	(*ServingSum)(nil),                // 69: choir.v1.ServingSum
+	(*Variant)(nil),                   // 70: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 71: choir.v1.EvaluationSum
+	(*BaselineMetrics)(nil),           // 72: choir.v1.BaselineMetrics
+	(*Standing)(nil),                  // 73: choir.v1.Standing
+	(*Backtest)(nil),                  // 74: choir.v1.Backtest
+	(*Figure)(nil),                    // 75: choir.v1.Figure
+	(*Measurement)(nil),               // 76: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 77: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 78: choir.v1.StepTime
+	(*Straggler)(nil),                 // 79: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 80: choir.v1.RoundTime
+	(*Usage)(nil),                     // 81: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 82: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 83: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 84: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 85: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 86: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 87: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 88: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 89: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 90: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 91: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 92: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 93: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 94: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 95: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 96: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 97: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 98: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 99: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 100: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 101: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 102: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 103: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 104: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 105: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 106: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 107: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 108: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 109: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 110: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 111: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 112: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 113: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 114: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 115: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 116: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 117: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 118: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 119: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 120: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 121: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 122: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 123: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 124: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 125: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 126: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 127: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 128: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 129: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 130: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 131: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 132: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 133: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 134: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 135: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 136: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 137: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 138: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 139: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 140: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 141: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 142: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 143: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 144: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 145: choir.v1.Policy
+	(*DecideRequest)(nil),             // 146: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 147: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 148: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 149: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 150: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 151: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 152: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 153: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 154: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 155: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 156: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 157: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 158: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 159: choir.v1.CommittedReply
+	(*Command)(nil),                   // 160: choir.v1.Command
+	(*Weights)(nil),                   // 161: choir.v1.Weights
+	(*FileWeights)(nil),               // 162: choir.v1.FileWeights
+	(*Act)(nil),                       // 163: choir.v1.Act
+	(*RestoreCluster)(nil),            // 164: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 165: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 166: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 167: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 168: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 169: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 170: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 171: choir.v1.Reads
+	(*Prices)(nil),                    // 172: choir.v1.Prices
+	(*OpenRound)(nil),                 // 173: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 174: choir.v1.FixGroups
+	(*Share)(nil),                     // 175: choir.v1.Share
+	(*GroupTerms)(nil),                // 176: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 177: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 178: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 179: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 180: choir.v1.Accepted
+	(*CutRound)(nil),                  // 181: choir.v1.CutRound
+	(*Charge)(nil),                    // 182: choir.v1.Charge
+	(*CloseRound)(nil),                // 183: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 184: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 185: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 186: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 187: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 188: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 189: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 190: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 191: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 192: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 193: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 194: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 195: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 196: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 197: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 198: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 199: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 200: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 201: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 202: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 203: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 204: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 205: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 206: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 207: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 208: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 209: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 210: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 211: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 212: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 213: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 214: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 215: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 216: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 217: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 218: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 219: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 220: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 221: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 222: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 223: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 224: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 225: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 226: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 227: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 228: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 229: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 230: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 231: choir.v1.RunPlan
+	(*Review)(nil),                    // 232: choir.v1.Review
+	(*ModelReview)(nil),               // 233: choir.v1.ModelReview
+	(*Moments)(nil),                   // 234: choir.v1.Moments
+	(*ColumnReview)(nil),              // 235: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 236: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 237: choir.v1.OddNode
+	(*Condition)(nil),                 // 238: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 239: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 240: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 241: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 242: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 243: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 244: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 245: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 246: choir.v1.Overview
+	(*ModelOverview)(nil),             // 247: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 248: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 249: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 250: choir.v1.Concern
+	nil,                               // 251: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 252: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 253: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 254: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 255: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	51,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
-	51,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
-	11,  // 2: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
-	11,  // 3: choir.v1.LearntReply.doubtful:type_name -> choir.v1.LearntRelease
-	10,  // 4: choir.v1.LearntReply.jobs:type_name -> choir.v1.LearntJob
-	12,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
-	12,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
-	23,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	164, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
-	28,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	249, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
-	28,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
-	36,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
-	28,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
-	35,  // 14: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
-	30,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
-	31,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
-	33,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	236, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
-	28,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	53,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
+	53,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
+	13,  // 2: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
+	13,  // 3: choir.v1.LearntReply.doubtful:type_name -> choir.v1.LearntRelease
+	12,  // 4: choir.v1.LearntReply.jobs:type_name -> choir.v1.LearntJob
+	14,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
+	14,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
+	25,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
+	166, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	30,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
+	251, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	30,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
+	38,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
+	30,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
+	37,  // 14: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
+	32,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
+	33,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
+	35,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
+	238, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	30,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
-	32,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	234, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
-	34,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
-	34,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
-	34,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
-	34,  // 26: choir.v1.Unfit.cause:type_name -> choir.v1.Reason
-	28,  // 27: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	34,  // 28: choir.v1.Decline.cause:type_name -> choir.v1.Reason
-	46,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	44,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	45,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	43,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	45,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	220, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	237, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
-	39,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
-	42,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	28,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	28,  // 39: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	34,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	236, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	36,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
+	36,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
+	36,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
+	36,  // 26: choir.v1.Unfit.cause:type_name -> choir.v1.Reason
+	30,  // 27: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	36,  // 28: choir.v1.Decline.cause:type_name -> choir.v1.Reason
+	48,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	46,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	47,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	45,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	47,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	222, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	239, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	41,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
+	44,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	30,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	30,  // 39: choir.v1.Task.key:type_name -> choir.v1.RoundKey
 	0,   // 40: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	51,  // 41: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	27,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	26,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	28,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	228, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	228, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
-	28,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	53,  // 41: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	29,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	28,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	30,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	230, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	230, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	30,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 48: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 49: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	47,  // 50: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	53,  // 51: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	52,  // 52: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	45,  // 53: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	55,  // 54: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	28,  // 55: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	58,  // 56: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	28,  // 57: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	59,  // 58: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	60,  // 59: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	26,  // 60: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	26,  // 61: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	40,  // 62: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	41,  // 63: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	68,  // 64: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	26,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	66,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	92,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	228, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	228, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	71,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
-	67,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	67,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	69,  // 73: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	73,  // 74: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	73,  // 75: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	70,  // 76: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
-	73,  // 77: choir.v1.Standing.metric:type_name -> choir.v1.Figure
-	73,  // 78: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
-	34,  // 79: choir.v1.Standing.cause:type_name -> choir.v1.Reason
-	72,  // 80: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
-	69,  // 81: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
-	75,  // 82: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	76,  // 83: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	77,  // 84: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	49,  // 50: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	55,  // 51: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	54,  // 52: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	47,  // 53: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	57,  // 54: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	30,  // 55: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	60,  // 56: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	30,  // 57: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	61,  // 58: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	62,  // 59: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	28,  // 60: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	28,  // 61: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	42,  // 62: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	43,  // 63: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	70,  // 64: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	28,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	68,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	94,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	230, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	230, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	73,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
+	69,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	69,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	71,  // 73: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	75,  // 74: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	75,  // 75: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	72,  // 76: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
+	75,  // 77: choir.v1.Standing.metric:type_name -> choir.v1.Figure
+	75,  // 78: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
+	36,  // 79: choir.v1.Standing.cause:type_name -> choir.v1.Reason
+	74,  // 80: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
+	71,  // 81: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
+	77,  // 82: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	78,  // 83: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	79,  // 84: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
 	2,   // 85: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	76,  // 86: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	77,  // 87: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	250, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	84,  // 89: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	251, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	89,  // 91: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	252, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	93,  // 93: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	31,  // 94: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	91,  // 95: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	90,  // 96: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	34,  // 97: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	91,  // 98: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	34,  // 99: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	100, // 100: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	107, // 101: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	201, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	108, // 103: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	201, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	201, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	133, // 106: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	128, // 107: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	62,  // 108: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	65,  // 109: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	51,  // 110: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	51,  // 111: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	72,  // 112: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	130, // 113: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	131, // 114: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	135, // 115: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	153, // 116: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	68,  // 117: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	134, // 118: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	229, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	230, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	235, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	51,  // 122: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	51,  // 123: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
-	130, // 124: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	37,  // 125: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	79,  // 126: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	79,  // 127: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	71,  // 128: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	34,  // 129: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	30,  // 130: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	78,  // 86: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	79,  // 87: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	252, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	86,  // 89: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	253, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	91,  // 91: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	254, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	95,  // 93: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	33,  // 94: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	93,  // 95: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	92,  // 96: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	36,  // 97: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	93,  // 98: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	36,  // 99: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	102, // 100: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	109, // 101: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	203, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	110, // 103: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	203, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	203, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	135, // 106: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	130, // 107: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	64,  // 108: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	67,  // 109: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	53,  // 110: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	53,  // 111: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	74,  // 112: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	132, // 113: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	133, // 114: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	137, // 115: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	155, // 116: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	70,  // 117: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	136, // 118: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	231, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	232, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	237, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	53,  // 122: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	53,  // 123: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	132, // 124: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	39,  // 125: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	81,  // 126: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	81,  // 127: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	73,  // 128: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	36,  // 129: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	32,  // 130: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
 	0,   // 131: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	69,  // 132: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	136, // 133: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	78,  // 134: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	71,  // 132: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	138, // 133: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	80,  // 134: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
 	2,   // 135: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	137, // 136: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	173, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	140, // 138: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	28,  // 139: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	45,  // 140: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	28,  // 141: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	139, // 136: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	175, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	142, // 138: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	30,  // 139: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	47,  // 140: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	30,  // 141: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
 	2,   // 142: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	153, // 143: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	153, // 144: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	152, // 145: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	151, // 146: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	149, // 147: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	239, // 148: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	37,  // 149: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	75,  // 150: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	34,  // 151: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	33,  // 152: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	30,  // 153: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	31,  // 154: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	34,  // 155: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	34,  // 156: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	26,  // 157: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	163, // 158: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	165, // 159: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	166, // 160: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	167, // 161: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	168, // 162: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	171, // 163: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	177, // 164: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	179, // 165: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	180, // 166: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	181, // 167: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	183, // 168: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	184, // 169: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	185, // 170: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	199, // 171: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	186, // 172: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	187, // 173: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	191, // 174: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	192, // 175: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	193, // 176: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	194, // 177: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	196, // 178: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	200, // 179: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	202, // 180: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	204, // 181: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	211, // 182: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	205, // 183: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	206, // 184: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	162, // 185: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	207, // 186: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	208, // 187: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	209, // 188: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	210, // 189: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	15,  // 190: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	195, // 191: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	172, // 192: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	176, // 193: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	212, // 194: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	213, // 195: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	188, // 196: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	203, // 197: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	159, // 198: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	161, // 199: choir.v1.Command.act:type_name -> choir.v1.Act
-	159, // 200: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	74,  // 201: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	160, // 202: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	164, // 203: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	27,  // 204: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	253, // 205: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	51,  // 206: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	170, // 207: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	227, // 208: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	169, // 209: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	72,  // 210: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	28,  // 211: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	155, // 143: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	155, // 144: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	154, // 145: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	153, // 146: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	151, // 147: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	241, // 148: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	39,  // 149: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	77,  // 150: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	36,  // 151: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	35,  // 152: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	32,  // 153: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	33,  // 154: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	36,  // 155: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	36,  // 156: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	28,  // 157: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	165, // 158: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	167, // 159: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	168, // 160: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	169, // 161: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	170, // 162: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	173, // 163: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	179, // 164: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	181, // 165: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	182, // 166: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	183, // 167: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	185, // 168: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	186, // 169: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	187, // 170: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	201, // 171: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	188, // 172: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	189, // 173: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	193, // 174: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	194, // 175: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	195, // 176: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	196, // 177: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	198, // 178: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	202, // 179: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	204, // 180: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	206, // 181: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	213, // 182: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	207, // 183: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	208, // 184: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	164, // 185: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	209, // 186: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	210, // 187: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	211, // 188: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	212, // 189: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	17,  // 190: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	197, // 191: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	174, // 192: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	178, // 193: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	214, // 194: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	215, // 195: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	190, // 196: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	205, // 197: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	161, // 198: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	163, // 199: choir.v1.Command.act:type_name -> choir.v1.Act
+	161, // 200: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	76,  // 201: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	162, // 202: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	166, // 203: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	29,  // 204: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	255, // 205: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	53,  // 206: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	172, // 207: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	229, // 208: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	171, // 209: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	74,  // 210: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	30,  // 211: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
 	0,   // 212: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	172, // 213: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	28,  // 214: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	174, // 215: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	173, // 216: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	28,  // 217: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	28,  // 218: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	178, // 219: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	28,  // 220: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	28,  // 221: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	28,  // 222: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	69,  // 223: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	182, // 224: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	175, // 225: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	230, // 226: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	28,  // 227: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	34,  // 228: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	28,  // 229: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	68,  // 230: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	69,  // 231: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	28,  // 232: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	227, // 233: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	229, // 234: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	197, // 235: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	198, // 236: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	34,  // 237: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	201, // 238: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	201, // 239: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	218, // 240: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	219, // 241: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	19,  // 242: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	223, // 243: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	220, // 244: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	228, // 245: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	228, // 246: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	231, // 247: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	233, // 248: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	232, // 249: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	232, // 250: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	234, // 251: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	240, // 252: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	241, // 253: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	238, // 254: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	242, // 255: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	245, // 256: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	248, // 257: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	73,  // 258: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	73,  // 259: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	246, // 260: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	247, // 261: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	71,  // 262: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	73,  // 263: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	73,  // 264: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	16,  // 265: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	18,  // 266: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	24,  // 267: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	19,  // 268: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	29,  // 269: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	54,  // 270: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	57,  // 271: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	61,  // 272: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	64,  // 273: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	47,  // 274: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	80,  // 275: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	82,  // 276: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	85,  // 277: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	87,  // 278: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	94,  // 279: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	96,  // 280: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	98,  // 281: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	101, // 282: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	105, // 283: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	109, // 284: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	111, // 285: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	113, // 286: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	103, // 287: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	115, // 288: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	117, // 289: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	126, // 290: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	128, // 291: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	132, // 292: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	132, // 293: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	64,  // 294: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	61,  // 295: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	138, // 296: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	141, // 297: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	119, // 298: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	121, // 299: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	224, // 300: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	125, // 301: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	124, // 302: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	123, // 303: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	62,  // 304: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	142, // 305: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	144, // 306: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	214, // 307: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	216, // 308: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	221, // 309: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	174, // 213: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	30,  // 214: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	176, // 215: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	175, // 216: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	30,  // 217: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	30,  // 218: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	180, // 219: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	30,  // 220: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	30,  // 221: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	30,  // 222: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	71,  // 223: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	184, // 224: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	177, // 225: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	232, // 226: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	30,  // 227: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	36,  // 228: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	30,  // 229: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	70,  // 230: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	71,  // 231: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	30,  // 232: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	229, // 233: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	231, // 234: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	199, // 235: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	200, // 236: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	36,  // 237: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	203, // 238: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	203, // 239: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	220, // 240: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	221, // 241: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	21,  // 242: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	225, // 243: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	222, // 244: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	230, // 245: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	230, // 246: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	233, // 247: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	235, // 248: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	234, // 249: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	234, // 250: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	236, // 251: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	242, // 252: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	243, // 253: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	240, // 254: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	244, // 255: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	247, // 256: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	250, // 257: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	75,  // 258: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	75,  // 259: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	248, // 260: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	249, // 261: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	73,  // 262: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	75,  // 263: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	75,  // 264: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	18,  // 265: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	20,  // 266: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	26,  // 267: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	21,  // 268: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	31,  // 269: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	56,  // 270: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	59,  // 271: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	63,  // 272: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	66,  // 273: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	49,  // 274: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	82,  // 275: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	84,  // 276: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	87,  // 277: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	89,  // 278: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	96,  // 279: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	98,  // 280: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	100, // 281: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	103, // 282: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	107, // 283: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	111, // 284: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	113, // 285: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	115, // 286: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	105, // 287: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	117, // 288: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	119, // 289: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	128, // 290: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	130, // 291: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	134, // 292: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	134, // 293: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	66,  // 294: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	63,  // 295: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	140, // 296: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	143, // 297: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	121, // 298: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	123, // 299: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	226, // 300: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	127, // 301: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	126, // 302: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	125, // 303: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	64,  // 304: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	144, // 305: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	146, // 306: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	216, // 307: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	218, // 308: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	223, // 309: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
 	4,   // 310: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
 	6,   // 311: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 312: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	189, // 313: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	225, // 314: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	21,  // 315: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	13,  // 316: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	40,  // 317: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	146, // 318: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	62,  // 319: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	61,  // 320: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	148, // 321: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	154, // 322: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	156, // 323: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	49,  // 324: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	243, // 325: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	17,  // 326: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	17,  // 327: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	25,  // 328: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	20,  // 329: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	38,  // 330: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	56,  // 331: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	58,  // 332: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	62,  // 333: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	65,  // 334: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	48,  // 335: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	81,  // 336: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	83,  // 337: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	86,  // 338: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	88,  // 339: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	95,  // 340: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	97,  // 341: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	99,  // 342: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	102, // 343: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	106, // 344: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	110, // 345: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	112, // 346: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	114, // 347: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	104, // 348: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	116, // 349: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	118, // 350: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	127, // 351: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	129, // 352: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	133, // 353: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	133, // 354: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	65,  // 355: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	62,  // 356: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	139, // 357: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	62,  // 358: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	120, // 359: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	122, // 360: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	62,  // 361: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	65,  // 362: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	65,  // 363: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	129, // 364: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 365: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	143, // 366: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	145, // 367: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	215, // 368: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	217, // 369: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	222, // 370: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 371: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 372: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 373: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	190, // 374: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	226, // 375: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	22,  // 376: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	14,  // 377: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	41,  // 378: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	147, // 379: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	63,  // 380: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	62,  // 381: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	150, // 382: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	155, // 383: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	157, // 384: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	50,  // 385: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	244, // 386: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	326, // [326:387] is the sub-list for method output_type
-	265, // [265:326] is the sub-list for method input_type
+	8,   // 312: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 313: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	191, // 314: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	227, // 315: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	23,  // 316: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	15,  // 317: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	42,  // 318: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	148, // 319: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	64,  // 320: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	63,  // 321: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	150, // 322: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	156, // 323: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	158, // 324: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	51,  // 325: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	245, // 326: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	19,  // 327: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	19,  // 328: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	27,  // 329: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	22,  // 330: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	40,  // 331: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	58,  // 332: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	60,  // 333: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	64,  // 334: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	67,  // 335: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	50,  // 336: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	83,  // 337: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	85,  // 338: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	88,  // 339: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	90,  // 340: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	97,  // 341: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	99,  // 342: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	101, // 343: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	104, // 344: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	108, // 345: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	112, // 346: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	114, // 347: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	116, // 348: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	106, // 349: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	118, // 350: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	120, // 351: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	129, // 352: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	131, // 353: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	135, // 354: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	135, // 355: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	67,  // 356: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	64,  // 357: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	141, // 358: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	64,  // 359: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	122, // 360: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	124, // 361: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	64,  // 362: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	67,  // 363: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	67,  // 364: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	131, // 365: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 366: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	145, // 367: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	147, // 368: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	217, // 369: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	219, // 370: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	224, // 371: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 372: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 373: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 374: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 375: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	192, // 376: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	228, // 377: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	24,  // 378: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	16,  // 379: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	43,  // 380: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	149, // 381: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	65,  // 382: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	64,  // 383: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	152, // 384: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	157, // 385: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	159, // 386: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	52,  // 387: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	246, // 388: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	327, // [327:389] is the sub-list for method output_type
+	265, // [265:327] is the sub-list for method input_type
 	265, // [265:265] is the sub-list for extension type_name
 	265, // [265:265] is the sub-list for extension extendee
 	0,   // [0:265] is the sub-list for field type_name
@@ -21974,28 +22111,28 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[51].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[53].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[53].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[55].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[55].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[57].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[120].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[122].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[155].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[157].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -22044,9 +22181,9 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   251,
+			NumMessages:   253,
 			NumExtensions: 0,
-			NumServices:   19,
+			NumServices:   20,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

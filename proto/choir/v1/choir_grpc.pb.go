@@ -2610,6 +2610,119 @@ var Queries_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	TableOffers_List_FullMethodName = "/choir.v1.TableOffers/List"
+)
+
+// TableOffersClient is the client API for TableOffers service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// TableOffers tells a node which tables its jobs need. An offer changes nothing until the node
+// owner accepts it.
+type TableOffersClient interface {
+	// List returns one offer for each unfinished job that may invite the caller.
+	List(ctx context.Context, in *TableOffersRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TableOffer], error)
+}
+
+type tableOffersClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewTableOffersClient(cc grpc.ClientConnInterface) TableOffersClient {
+	return &tableOffersClient{cc}
+}
+
+func (c *tableOffersClient) List(ctx context.Context, in *TableOffersRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TableOffer], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &TableOffers_ServiceDesc.Streams[0], TableOffers_List_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[TableOffersRequest, TableOffer]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TableOffers_ListClient = grpc.ServerStreamingClient[TableOffer]
+
+// TableOffersServer is the server API for TableOffers service.
+// All implementations must embed UnimplementedTableOffersServer
+// for forward compatibility.
+//
+// TableOffers tells a node which tables its jobs need. An offer changes nothing until the node
+// owner accepts it.
+type TableOffersServer interface {
+	// List returns one offer for each unfinished job that may invite the caller.
+	List(*TableOffersRequest, grpc.ServerStreamingServer[TableOffer]) error
+	mustEmbedUnimplementedTableOffersServer()
+}
+
+// UnimplementedTableOffersServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedTableOffersServer struct{}
+
+func (UnimplementedTableOffersServer) List(*TableOffersRequest, grpc.ServerStreamingServer[TableOffer]) error {
+	return status.Error(codes.Unimplemented, "method List not implemented")
+}
+func (UnimplementedTableOffersServer) mustEmbedUnimplementedTableOffersServer() {}
+func (UnimplementedTableOffersServer) testEmbeddedByValue()                     {}
+
+// UnsafeTableOffersServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to TableOffersServer will
+// result in compilation errors.
+type UnsafeTableOffersServer interface {
+	mustEmbedUnimplementedTableOffersServer()
+}
+
+func RegisterTableOffersServer(s grpc.ServiceRegistrar, srv TableOffersServer) {
+	// If the following call panics, it indicates UnimplementedTableOffersServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&TableOffers_ServiceDesc, srv)
+}
+
+func _TableOffers_List_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(TableOffersRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(TableOffersServer).List(m, &grpc.GenericServerStream[TableOffersRequest, TableOffer]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type TableOffers_ListServer = grpc.ServerStreamingServer[TableOffer]
+
+// TableOffers_ServiceDesc is the grpc.ServiceDesc for TableOffers service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var TableOffers_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.TableOffers",
+	HandlerType: (*TableOffersServer)(nil),
+	Methods:     []grpc.MethodDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "List",
+			Handler:       _TableOffers_List_Handler,
+			ServerStreams: true,
+		},
+	},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Lineage_Learnt_FullMethodName = "/choir.v1.Lineage/Learnt"
 )
 

@@ -57,6 +57,7 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	s.URL = cmp.Or(s.URL, file.URL()) // stopped and older nodes report none
+	addSchemaChanges(ctx, t, file, s)
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, s)
 	}
@@ -102,6 +103,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	for _, e := range s.Encoders {
 		fmt.Fprintln(t.Out, format.OneLine(e.String()))
 	}
+	printSchemaChanges(t.Out, s.SchemaChanges)
 	for _, f := range s.Fit {
 		fmt.Fprintln(t.Out, strings.Join(f.Lines(), "\n"))
 	}

@@ -247,6 +247,7 @@ func (j *folderJob) update(
 			fmt.Sprintf("to train from scratch, change the name in the job file, and set model: %s",
 				j.model))
 	}
+	j.job.LocalNodes = j.shopNames()
 	reply, err := j.job.Replace(ctx, f, to, false, false, j.t.Err)
 	if err != nil {
 		return usererr.WithHint(err, cmp.Or(hintOf(err),
