@@ -193,6 +193,10 @@ func (l *Ledger) Change(edit func(*Snapshot) error) error {
 		err := edit(&p)
 		next := old.with(totals{p.Alone, p.Honest})
 		next.Jobs, next.Unprotected, next.Succession = p.Jobs, p.Unprotected, p.Succession
+		// Create the ledger before its copy. After a crash, a copy alone would mean a lost ledger.
+		if err == nil && !l.file.Exists() {
+			err = l.write(old)
+		}
 		if err != nil {
 			return next, err
 		}
