@@ -132,8 +132,9 @@ func (n *Node) startClaims(ctx context.Context) (stop func()) {
 	}
 }
 
-// serveBudget adds the handlers for Retire and Succeed.
+// serveBudget adds the handlers for BeginMove, Retire and Succeed.
 func (n *Node) serveBudget(mux *http.ServeMux) {
+	mux.HandleFunc("POST /v1/budget/move", jsonHandler(n.handleMove))
 	mux.HandleFunc("POST /v1/budget/retire", jsonHandler(func(r *http.Request) (any, error) {
 		var successor string
 		if err := json.NewDecoder(r.Body).Decode(&successor); err != nil {

@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Run runs the node until ctx is cancelled or the node leaves its federation. It first finishes
+// Run runs the node until ctx is cancelled or the node leaves or moves. It first finishes
 // interrupted work, then polls for tasks and releases. When ctx is cancelled, Run notifies a
 // coordinator that the node is stopping, and returns nil within half a second. An update that is
 // still being uploaded stays on disk until the next Run.

@@ -44,6 +44,14 @@ func (s *Store) Restore(
 	return s.List(), nil
 }
 
+// IsCatchingUp reports whether the table may have forgotten row keys, as it may after a restore.
+// Private jobs with a window then exclude rows with new keys, which could get a second budget.
+func (s *Store) IsCatchingUp() bool { return s.table.IsCatchingUp() }
+
+// EndCatchUp makes IsCatchingUp false. Call it only after restoring the final backup of a table
+// that was not catching up.
+func (s *Store) EndCatchUp(ctx context.Context) error { return s.table.EndCatchUp(ctx) }
+
 // ledger returns the privacy ledger that this store shares with the node's other tables, or nil if
 // there is none.
 func (s *Store) ledger() Ledger {

@@ -87,7 +87,7 @@ func AllowNewNode(dir, name string) error {
 // the node owner may also use the directory. The files with cryptographic keys are overwritten and
 // deleted first, which makes the remaining data unreadable.
 var (
-	ownKeys  = []string{"identity", "http.token"}
+	ownKeys  = []string{"identity", "http.token", "move.token"}
 	ownFiles = []string{"release-*", "personal-*.choir", "alone-*.choir", "kept", "catalogues",
 		"transfers", "spool", "carry", "masks", "columns", "live",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
@@ -108,7 +108,7 @@ func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 	if n == nil || n.Finished {
 		return n, err
 	}
-	unlock, err := lockDir(ctx, dir)
+	unlock, err := LockDir(ctx, dir)
 	if err != nil {
 		return n, err
 	}
@@ -139,9 +139,9 @@ func destroyAll(dir string, patterns []string, destroy func(path string) error) 
 	return failed
 }
 
-// lockDir acquires the lock that a process holds while it has the node's tables open. It waits for
+// LockDir acquires the lock that a process holds while it has the node's tables open. It waits for
 // up to a minute.
-func lockDir(ctx context.Context, dir string) (unlock func(), err error) {
+func LockDir(ctx context.Context, dir string) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for {

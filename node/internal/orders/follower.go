@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -162,7 +163,7 @@ func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 func (f *Follower) signOutcome(e *entry, outcome string) {
 	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
 		TimeMS: f.Now().UnixMilli()}
-	if protocol.ConfirmationGaps.In(f.announced.GetProtocol()) {
+	if protocol.ConfirmationGaps.In(cmp.Or(f.announced.GetProtocol(), e.Protocol)) {
 		c.Gaps = e.Gaps
 	}
 	if last := e.Answer; last != nil && last.Outcome == outcome &&
@@ -367,6 +368,7 @@ func (f *Follower) execute(ctx context.Context, d delivery) error {
 		d.secret = nil
 	}
 	e := f.verified.add(d.Order)
+	e.Protocol = f.announced.GetProtocol()
 	// Ignore an error from this save. If the disk is full, the handler may free some space. The
 	// orders are saved again after the handler has run, and an error is reported then.
 	_ = f.verified.save()

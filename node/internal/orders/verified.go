@@ -41,6 +41,9 @@ type entry struct {
 	// (Answer) once the coordinators use a protocol version that can carry them.
 	Gaps string `json:",omitempty"`
 	Sent bool   // true once a coordinator has accepted the confirmation in Answer
+	// Protocol is the federation's protocol version when the order arrived. A successor needs it,
+	// because polls announce the version only to nodes that an order names.
+	Protocol uint32 `json:",omitempty"`
 
 	sentAt time.Time
 }

@@ -43,7 +43,7 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return err
 	}
-	h, done, err := c.OpenData(ctx, t)
+	h, done, err := c.AllowMoved().OpenData(ctx, t)
 	if err != nil {
 		return err
 	}

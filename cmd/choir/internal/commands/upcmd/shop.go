@@ -65,11 +65,27 @@ func (d *deployment) checkAnyRunning() error {
 
 // warnShopNotStarted prints why a shop's node was not started.
 func (d *deployment) warnShopNotStarted(s *shop, err error) {
+	if d.noteMoved(s) {
+		return
+	}
 	if hintOf(err) == "" {
 		err = usererr.WithHint(err, fmt.Sprintf("fix the problem and restart choir up, or %s",
 			d.removalHint(s)))
 	}
 	d.warn(fmt.Errorf("node %s was not started: %w", s.Name, err))
+}
+
+// noteMoved reports whether a shop has moved to another machine, and prints a note if so.
+func (d *deployment) noteMoved(s *shop) bool {
+	m, _ := node.ReadMove(s.config.Dir) // opening the node reports an unreadable record
+	if m.IsOutgoing() {
+		d.printf("%s; import its new rows there", departure(s.config))
+	}
+	if m.KeepsRows() {
+		d.printf("its old rows stay here until you run choir node move --node %s --finish CODE, with "+
+			"the code that choir join prints", s.Name)
+	}
+	return m.IsOutgoing()
 }
 
 // removalHint returns instructions for removing a shop from shops.yaml.
@@ -92,8 +108,11 @@ func (d *deployment) lostNodeError(s *shop, err error) error {
 		s.Name))
 }
 
-// checkNotLeft returns an error if the shop's node has left the federation.
+// checkNotLeft returns an error if the shop's node has left the federation or has moved.
 func (d *deployment) checkNotLeft(s *shop) error {
+	if m, _ := node.ReadMove(s.config.Dir); m.IsOutgoing() {
+		return m.Err()
+	}
 	left, err := node.HasLeft(s.config.Dir)
 	if left == nil {
 		return err
