@@ -211,7 +211,7 @@ var contained = map[string][]string{
 	"google.golang.org/protobuf": {"internal/rpc", "coordinator", "coordinator/state", "node/...",
 		"coordinator/internal/presence", "coordinator/internal/rounds",
 		"simulate", "cmd/choir", "cmd/choir/internal/commands/...", "proto/...",
-		"cmd/choir/internal/client", "cmd/choir/internal/jobfile",
+		"cmd/choir/internal/jobfile",
 		"model/internal/onnx", "model/internal/onnxfile", "internal/job/jobspec"},
 }
 

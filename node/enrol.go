@@ -59,6 +59,9 @@ func enrol(
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+	if m, _ := ReadMove(cfg.Dir); m.IsOutgoing() {
+		return m.Err()
+	}
 	if err := erasure.AllowNewNode(cfg.Dir, cfg.Name); err != nil {
 		return err
 	}

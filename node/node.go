@@ -30,6 +30,7 @@ import (
 	"choir.example/node/internal/livemetrics"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/membership"
+	"choir.example/node/internal/moving"
 	"choir.example/node/internal/orders"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/personalize"
@@ -95,6 +96,18 @@ type Node struct {
 
 // New opens the directory of an enrolled node. Call Close to release its files and ports.
 func New(cfg Config, deps Deps) (_ *Node, err error) {
+	n, err := newNode(cfg, deps)
+	// Check while the directory is locked, so that no move can begin between the check and Run.
+	if moved := moving.CheckActive(cfg.Dir); moved != nil {
+		if n != nil {
+			_ = n.Close() // the node has not run
+		}
+		return nil, moved
+	}
+	return n, err
+}
+
+func newNode(cfg Config, deps Deps) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

@@ -67,7 +67,7 @@ func (s *Submission) listExclusions(
 func (s *Submission) tableMisfit(
 	ctx context.Context, f *client.Federation, present *choirv1.JobStatus,
 ) (string, error) {
-	table, err := schemaOfSpec(ctx, f, present.Spec)
+	table, err := f.JobSchema(ctx, present.Spec)
 	if table == nil || err != nil {
 		return "", err
 	}

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/merge"
@@ -34,7 +33,7 @@ func Merged(
 		return nil, usererr.WithHint(fmt.Errorf("job %s is not a recurring job with a schema",
 			present.Name), "submit a new job with choir job submit")
 	}
-	base, err := schemaOfSpec(ctx, f, spec)
+	base, err := f.JobSchema(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +100,7 @@ func (s *Submission) keepMerged(
 	if err != nil || !stored.Merged || s.schema == nil {
 		return err
 	}
-	latest, err := schemaOfSpec(ctx, f, cmp.Or(present.PendingSpec, present.Spec))
+	latest, err := f.JobSchema(ctx, cmp.Or(present.PendingSpec, present.Spec))
 	if err != nil {
 		return err
 	}
@@ -131,18 +130,4 @@ func (s *Submission) setSchema(schema *schemas.Schema) {
 	if n := requiredProtocol(s.Spec); n > protocol.Oldest {
 		s.Spec.Protocol = max(s.Spec.Protocol, n)
 	}
-}
-
-// schemaOfSpec returns a job's schema, or nil if it has none. It downloads a large schema.
-func schemaOfSpec(
-	ctx context.Context, f *client.Federation, spec *choirv1.JobSpec,
-) (*schemas.Schema, error) {
-	if !jobspec.IsOutline(spec) {
-		return jobspec.Schema(spec)
-	}
-	whole, err := f.Blob(ctx, &cli.Terminal{Err: io.Discard}, spec.SchemaBlob, "")
-	if err != nil {
-		return nil, err
-	}
-	return schemas.ParseSchema(whole)
 }

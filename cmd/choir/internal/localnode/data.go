@@ -72,6 +72,10 @@ func (n Flag) OpenData(
 	if control != nil {
 		return runningNode{control}, func() error { return nil }, nil
 	}
+	// A move may have begun while this command waited for the directory's lock.
+	if moved := n.checkNotMoved(file); moved != nil && err == nil {
+		return nil, nil, errors.Join(moved, done())
+	}
 	return h, done, err
 }
 

@@ -20,6 +20,7 @@ type Eraser interface {
 	Erasures(ctx context.Context) ([]node.Erasure, error)
 	CancelErasures(ctx context.Context, orders []uint64) ([]node.Erasure, error)
 	Leave(ctx context.Context, how node.Leaving) error
+	BeginMove(ctx context.Context, m node.Move) error
 }
 
 // WithEraser calls f with the node's Eraser, and returns the node's name. If f is slow, WithEraser

@@ -50,10 +50,20 @@ type Flag struct {
 	// defaulted is true if there are several shops and no flag selected one, so ChooseNode picked
 	// the first shop.
 	defaulted bool
+
+	allowMoved bool // see AllowMoved
 }
 
-// ReadConfig reads the node's configuration.
+// ReadConfig reads the node's configuration. It fails if a move has stopped the node.
 func (n Flag) ReadConfig() (File, error) {
+	file, err := n.findConfig()
+	if err != nil {
+		return file, err
+	}
+	return file, n.checkNotMoved(file)
+}
+
+func (n Flag) findConfig() (File, error) {
 	switch shop, err := n.shopConfig(); {
 	case err != nil:
 		return File{}, err

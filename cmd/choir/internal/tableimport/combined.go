@@ -74,6 +74,11 @@ func (c *Command) forEachShop(t *cli.Terminal) (each []*Command, _ error) {
 		}
 		one := *c
 		one.Node, one.Filter = s.Name, s.Rows
+		if to := one.MovedTo(); to != "" && c.Node == "" {
+			fmt.Fprintf(t.Err, "note: skipping shop %s, which has moved; import its rows on the machine "+
+				"of %s\n", s.Name, to)
+			continue
+		}
 		if err := one.chooseShop(t); err != nil {
 			return nil, err
 		}

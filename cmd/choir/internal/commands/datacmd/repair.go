@@ -33,7 +33,7 @@ Example: choir data repair --dry-run`
 
 // Run repairs the store. It asks for confirmation before dropping rows.
 func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
-	h, done, err := c.OpenData(ctx, t)
+	h, done, err := c.AllowMoved().OpenData(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -74,7 +74,7 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	inv, err := c.newInvitation(ctx, t, f, d)
+	inv, err := c.newInvitation(ctx, f, d)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func acceptsConnections(address string) bool {
 // newInvitation returns the invitation without its token. d is nil outside the directory of
 // choir up.
 func (c *InviteCommand) newInvitation(
-	ctx context.Context, t *cli.Terminal, f *client.Federation, d *deployment,
+	ctx context.Context, f *client.Federation, d *deployment,
 ) (inv invitation, err error) {
 	wanted, schemaFiles := c.Job, map[string]string{}
 	if d != nil {
@@ -177,7 +177,7 @@ func (c *InviteCommand) newInvitation(
 	}
 	var jobs []invitedJob
 	for _, status := range statuses {
-		j, err := describeInvitedJob(ctx, t, f, status, schemaFiles[status.Name])
+		j, err := describeInvitedJob(ctx, f, status, schemaFiles[status.Name])
 		if err == nil && d != nil {
 			j.Dialect, err = c.dialectFor(ctx, d, j)
 		}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/coordinator/state"
@@ -53,11 +52,10 @@ func fetchJobs(
 // describeInvitedJob returns a job's terms and the schema of its table. It reads schemaFile, which
 // may be "", only if the coordinators do not know the table's settings.
 func describeInvitedJob(
-	ctx context.Context, t *cli.Terminal, f *client.Federation, j *choirv1.JobStatus,
-	schemaFile string,
+	ctx context.Context, f *client.Federation, j *choirv1.JobStatus, schemaFile string,
 ) (out invitedJob, err error) {
 	var text []byte
-	table, err := f.TableSchema(ctx, t, j)
+	table, err := f.TableSchema(ctx, j)
 	switch {
 	case err != nil:
 	case table == nil:

@@ -29,12 +29,13 @@ import (
 type JoinCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Invitation string `arg:"" help:"The invitation file from choir invite."`
+	Invitation string `arg:"" help:"The invitation file from choir invite, or a move file from choir node move."`
 	File       string `arg:"" optional:"" help:"A data file of this shop, to import right away."`
 	Dir        string `help:"Directory for the node's configuration, keys and data. Default: a directory named after the node, next to the invitation." placeholder:"DIR"`
 	DryRun     bool   `help:"Only print the invitation's terms."`
 	Peers      string `help:"Pin the other parties' keys: train only with the nodes whose fingerprints this file lists. You can write the file after joining." placeholder:"FILE"`
 	rowsfile.Flags
+	MoveFlags
 }
 
 // Help returns the detailed text for --help.
@@ -63,6 +64,9 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	if c.File == "" && c.Flags != (rowsfile.Flags{}) {
 		return usererr.Usage("format options require a data file",
 			"add the file to this command, or pass the options to choir data import later")
+	}
+	if h, ok := readMoveHeader(c.Invitation); ok {
+		return c.joinMoved(ctx, t, version, h)
 	}
 	inv, err := readInvitation(c.Invitation)
 	if err != nil {
@@ -112,7 +116,7 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 		return c.printSummary(m)
 	})
 	if errors.Is(err, errLeft) {
-		fmt.Fprintf(t.Err, "node %s has left the federation\n", m.Name)
+		fmt.Fprintln(t.Err, departure(m.config))
 		return nil
 	}
 	return err

@@ -43,6 +43,10 @@ func (c *JoinCommand) joinMoved(
 		return usererr.Usage("a move file already contains the shop's rows",
 			"omit the data file; add new rows later with choir data import")
 	}
+	if c.DryRun || c.Peers != "" {
+		return usererr.Usage("--dry-run and --peers apply only to an invitation",
+			"omit them; a moved node keeps its policy and pins")
+	}
 	dir, err := filepath.Abs(cmp.Or(c.Dir, filepath.Join(filepath.Dir(c.Invitation), h.To)))
 	if err != nil {
 		return err
@@ -71,7 +75,11 @@ func (c *JoinCommand) joinMoved(
 		fmt.Fprintf(t.Err, "choir: warning: %s still contains the rows: %v\n", c.Invitation, err)
 	}
 	err = m.supervisor.run(ctx, func(ctx context.Context) error {
-		if err := m.start(ctx, version); err != nil {
+		deps, err := m.enrol(ctx, version)
+		if err != nil {
+			return err
+		}
+		if err := m.start(ctx, deps); err != nil {
 			return err
 		}
 		return c.printTakeover(m, move)

@@ -125,6 +125,8 @@ func (d *deployment) runNode(ctx context.Context, s *shop, n *node.Node) error {
 	switch {
 	case ctx.Err() != nil:
 		return nil
+	case d.noteMoved(s):
+		return nil
 	case err == nil:
 		d.printf("node %s has left the federation; %s", s.Name, d.removalHint(s))
 		return nil

@@ -75,7 +75,9 @@ func (d *deployment) raiseCohortOnJoin(ctx context.Context) error {
 		return nil
 	}
 	for {
-		if members, _ := d.remoteNodes(ctx); len(members) > 0 {
+		members, _ := d.remoteNodes(ctx)
+		// After a move, one of the remote nodes is the shop itself.
+		if len(members) > 1 || len(members) == 1 && d.shops[0].config.MovedTo() == "" {
 			break
 		}
 		if pause.For(ctx, time.Second) != nil {

@@ -23,6 +23,7 @@ type summary struct {
 	Job         string     `json:"job,omitempty"` // description of the job's status
 	Nodes       []nodeLine `json:"nodes"`
 	NotStarted  []string   `json:"not_started,omitempty"` // shops whose nodes are not running
+	Moved       []string   `json:"moved,omitempty"`       // shops that run on other machines now
 	Prediction  *example   `json:"prediction,omitempty"`
 	// Jobs describes every job. Model, Job, Prediction and the releases in Nodes refer to the first.
 	Jobs []jobLine `json:"jobs"`
@@ -71,6 +72,10 @@ func (d *deployment) summarise(ctx context.Context) summary {
 		d.warn(err)
 	}
 	for _, s := range d.shops {
+		if s.config.MovedTo() != "" {
+			sum.Moved = append(sum.Moved, s.Name)
+			continue
+		}
 		status := s.status()
 		if status == nil {
 			sum.NotStarted = append(sum.NotStarted, s.Name)
@@ -194,6 +199,9 @@ func (s summary) printNodes(b *bytes.Buffer) {
 	for _, name := range s.NotStarted {
 		tab.Add(name, "", "not started; see the warning above", "")
 	}
+	for _, name := range s.Moved {
+		tab.Add(name, "", "moved to another machine", "")
+	}
 	_ = tab.Print(b, "No node runs on this machine.") // writing to a buffer cannot fail
 }
 
@@ -207,7 +215,7 @@ func (s summary) printNext(b *bytes.Buffer) {
 		predictAt, importAt := "", node
 		// Some nodes did not start, and the default node may be one of them. The suggested command
 		// therefore names a running node.
-		if len(s.NotStarted) > 0 {
+		if len(s.NotStarted)+len(s.Moved) > 0 {
 			predictAt = node
 		}
 		if s.combined {
