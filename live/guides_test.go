@@ -32,7 +32,7 @@ choir() {
     : > ~/log
     (exec choir "$@" >> ~/log 2>&1) &
     pids[$machine]=$!
-    until [ $1 = coordinator ] || grep -q 'until you press Ctrl-C' ~/log; do
+    until [ $1 = coordinator ] || grep -Eq 'until you press Ctrl-C|waiting for their' ~/log; do
       kill -0 $! || { cat ~/log; exit 1; }
       sleep .1
     done

@@ -107,10 +107,10 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 		if err := c.fillTables(ctx, m); err != nil {
 			return err
 		}
-		if err := m.start(ctx, deps); err != nil {
+		if err := c.awaitPins(ctx, m); err != nil {
 			return err
 		}
-		if err := m.explainPinning(ctx); err != nil {
+		if err := m.start(ctx, deps); err != nil {
 			return err
 		}
 		return c.printSummary(m)

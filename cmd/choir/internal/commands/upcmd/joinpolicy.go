@@ -7,9 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/privacy/seal"
@@ -66,17 +68,34 @@ func (m *member) storePolicy(want node.Policy) error {
 	return err
 }
 
-// explainPinning prints the line that the other owners need in order to pin this node.
-func (m *member) explainPinning(ctx context.Context) error {
-	if m.config.Policy.Peers == "" {
+// awaitPins waits until the peers file lists another node, because the node cannot start before.
+// A node has a key to pin only once it is enrolled, so the owners write that file after joining.
+func (c *JoinCommand) awaitPins(ctx context.Context, m *member) error {
+	path := m.config.Policy.Peers
+	if path == "" {
 		return nil
 	}
 	status, err := localnode.Status(ctx, m.t, m.config)
 	if err != nil {
 		return err
 	}
-	m.progress.printf("Send this line to the other owners directly, not through the organiser:\n"+
-		"  %s %s\nThe node trains only when their lines are in %s.", status.Fingerprint, m.Name,
-		m.config.Policy.Peers)
-	return nil
+	c.saveDefaultNode(m) // for choir node fingerprint
+	m.progress.printf("The other owners need this line. Send it directly, not through the "+
+		"organiser:\n  %s %s", status.Fingerprint, m.Name)
+	for {
+		text, err := os.ReadFile(path)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		for line := range strings.Lines(string(text)) {
+			line, _, _ = strings.Cut(line, "#")
+			if strings.TrimSpace(line) != "" && !strings.Contains(line, status.Fingerprint) {
+				return nil
+			}
+		}
+		m.progress.printf("waiting for their lines in %s", path)
+		if err := pause.For(ctx, time.Second); err != nil {
+			return err
+		}
+	}
 }
