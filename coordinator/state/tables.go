@@ -27,6 +27,10 @@ type TableReports struct {
 	// Sets holds the fixed sets formed on this table, as lists of node names. A newer set replaces
 	// any older set that shares a node with it.
 	Sets [][]string `json:",omitempty"`
+	// Columns lists the columns that the table's first job read.
+	Columns []string `json:",omitempty"`
+	// Copies names the other tables that are assumed to hold the same rows.
+	Copies []string `json:",omitempty"`
 }
 
 // tableKey returns the key in State.Tables for the rows that a job reads. This is normally the
@@ -204,6 +208,7 @@ func (t *transition) indexTables() {
 		// The error is ignored because the name comes from t.Jobs, so the job exists.
 		j, _ := t.editJob(name)
 		j.Table = tableKey(terms[name].Scope)
+		t.noteColumns(j.Table, terms[name].Scope.Columns)
 		if j.Table != "" && len(j.Fixed) > 0 && j.Declared().NeedsSets() {
 			t.noteSets(j.Table, j.Fixed)
 		}
@@ -230,7 +235,42 @@ func notePlainBatch(plain map[string]map[string]bool, terms *audit.JobTerms, b *
 // the job.
 func (t *transition) indexJob(j *Job, scope audit.Scope) {
 	if protocol.TableHistory.In(t.Speaks()) {
-		j.Table = tableKey(scope)
+		j.Table = t.sharedTableKey(scope)
+		t.noteColumns(j.Table, scope.Columns)
 		t.inheritSets(j)
+	}
+}
+
+// sharedTableKey is like tableKey, but gives a new table the key of an earlier one with mostly the
+// same columns. One export can feed a table for each label, and their sums are then over the same
+// rows.
+func (t *transition) sharedTableKey(scope audit.Scope) string {
+	own, keys := tableKey(scope), slices.Sorted(maps.Keys(t.Tables))
+	if own == "" {
+		return ""
+	}
+	for _, key := range keys {
+		if key == own || slices.Contains(t.Tables[key].Copies, own) {
+			return key
+		}
+	}
+	for _, key := range keys {
+		table := t.Tables[key]
+		common := slices.DeleteFunc(slices.Clone(scope.Columns),
+			func(name string) bool { return !slices.Contains(table.Columns, name) })
+		if 2*len(common) > min(len(scope.Columns), len(table.Columns)) {
+			table.Copies = append(slices.Clip(table.Copies), own)
+			t.Tables = put(t.Tables, key, table)
+			return key
+		}
+	}
+	return own
+}
+
+// noteColumns records a table's columns, unless they are known.
+func (t *transition) noteColumns(key string, columns []string) {
+	if table := t.Tables[key]; key != "" && len(table.Columns) == 0 && len(columns) > 0 {
+		table.Columns = columns
+		t.Tables = put(t.Tables, key, table)
 	}
 }

@@ -122,3 +122,27 @@ func TestGuardANewPrivateJobFollowsNoPlainRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestGuardTablesFromOneExportShareTheirSets(t *testing.T) {
+	s, e := stateAt(t, "groups", "enrolled")
+	f := &fleet{t, telling{e, s}, "ada"}
+	submit := func(job, table, columns, sets string) {
+		t.Helper()
+		f.tell(`submit_job { spec { name: %q model: "m" minimum_cohort: 3 protocol: 3 rounds: 9
+			algorithm: "masked" max_attempts: 9 `+given+`}
+			prices {} reads { table: %q columns: [%s] } by: "otto" time_ms: 1 }`, job, table, columns)
+		if got := fmt.Sprint(f.before.Jobs[job].Fixed); got != sets {
+			t.Errorf("job %s has the sets %s, want %s", job, got, sets)
+		}
+	}
+	f.adopt(4)
+	submit("j", "returned", `"at", "price", "brand"`, "[]")
+	f.must(f.inSets("abc", "7"))
+	f.must(f.share("abc"))
+	f.must(f.abandon(""))
+	f.adopt(5)
+	submit("second", "late", `"at", "price", "distance"`, "[[a b c]]")
+	submit("narrower", "late", `"distance"`, "[[a b c]]")
+	submit("unrelated", "questions", `"at", "text"`, "[]")
+	restore(t, snap(t, f.before))
+}

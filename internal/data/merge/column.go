@@ -17,9 +17,19 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	}
 	// A column that identifies customers or orders for one party is an input for none.
 	uses := preferring(c.uses, func(u use) bool { return u.Owner })
-	uses = preferring(uses, func(u use) bool { return u.Kind == schemas.Key })
+	uses = preferring(uses, func(u use) bool { return u.Group })
+	// A draft in which the column is only a key ignores it as an input.
+	for _, u := range uses {
+		if u.Kind == schemas.Key {
+			c.ignoredBy = append(c.ignoredBy, u.draft)
+		}
+	}
+	uses = preferring(uses, func(u use) bool { return u.Kind != schemas.Key })
 	out = uses[0].Column
-	out.Name, out.Aliases = c.names[0], append([]string(nil), c.names[1:]...)
+	out.Name = c.names[0]
+	if out.Of == "" { // a derived column is not read from files
+		out.Aliases = append([]string(nil), c.names[1:]...)
+	}
 	if out.Feature() && !m.isInput(c) {
 		return schemas.Column{Name: out.Name, Aliases: out.Aliases, Kind: schemas.Key, Key: true}, key
 	}
@@ -57,7 +67,7 @@ func (m *merger) isInput(c *column) bool {
 	}
 	if lacking := m.lacking(c); lacking != "" && c.uses[0].Of == "" {
 		m.warn("column %s is missing from %s, whose rows will have no value for it; if it has another "+
-			"name there, add that name to its aliases", name, lacking)
+			"name there, add that name to its aliases in a draft, and merge again", name, lacking)
 	}
 	return true
 }
@@ -71,8 +81,8 @@ func (m *merger) unifyKinds(out *schemas.Column, u *use, first use) bool {
 	const differs = "column %s is %s in %s, but %s in %s"
 	args := []any{out.Name, rule(&first.Column), first.draft, rule(&u.Column), u.draft}
 	if out.Name == m.out.Label {
-		m.conflict("the label "+differs+"; all parties must draft it with the same flags, such as "+
-			"--positive", args...)
+		m.conflict("the label "+differs+"; draft it again, for example with --positive for a label "+
+			"with two values", args...)
 		return false
 	}
 	if !generalise(out, u.Column) && !generalise(&u.Column, *out) {
@@ -137,10 +147,12 @@ func (m *merger) combine(out *schemas.Column, u use) {
 		m.warn("column %s is true for other values in %s; it is now true for %s", out.Name, u.draft,
 			schemas.QuotedList(out.OneOf))
 	}
-	out.Zone = cmp.Or(out.Zone, u.Zone)
-	if u.Zone != "" && u.Zone != out.Zone {
-		m.warn("the schema's time zone is %s; the party of %s must join with --zone %s", out.Zone,
-			u.draft, u.Zone)
+	if u.Zone != out.Zone {
+		if out.Zone == "" || out.Zone == "UTC" { // the default of a draft
+			out.Zone = cmp.Or(u.Zone, out.Zone)
+		}
+		m.warn("the drafts differ in their time zones, and the schema uses %s; a party in another zone "+
+			"must join with --zone", out.Zone)
 	}
 	out.Max, out.Length = max(out.Max, u.Max), max(out.Length, u.Length)
 	out.Open, out.Inherit = out.Open || u.Open, out.Inherit || u.Inherit

@@ -80,7 +80,7 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 }
 
 func (m *merger) warn(format string, args ...any) {
-	m.warnings = append(m.warnings, fmt.Sprintf(format, args...))
+	m.warnings = appendNew(m.warnings, []string{fmt.Sprintf(format, args...)})
 }
 
 func (m *merger) conflict(format string, args ...any) {
@@ -235,6 +235,9 @@ func (m *merger) checkRole(role string, has func(use) bool) {
 				"list one name under the other's aliases", role, first.Name, first.draft, u.Name, u.draft)
 		} else if lacking := m.lacking(c); lacking != "" {
 			m.conflict("the %s column %s is missing from %s", role, u.Name, lacking)
+		} else if c.ignoredBy != nil {
+			m.warn("the %s column %s is ignored in %s, but every node will store it; to prevent that, "+
+				"pass --ignore %[2]q", role, u.Name, strings.Join(c.ignoredBy, ", "))
 		}
 	}
 }

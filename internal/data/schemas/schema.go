@@ -150,8 +150,8 @@ type Column struct {
 	// Cancelled marks a boolean column of a purchase log. A row in which it is true is not a
 	// purchase. The column is not a feature.
 	Cancelled bool `json:"cancelled,omitempty"`
-	// Shareable lets a node propose frequent new values of this list for a plain job's schema, and
-	// lets coordinators append to the list. It is not part of a job's schema.
+	// Shareable lets a node propose frequent new values of this list for a plain job's schema. It is
+	// not part of a job's schema.
 	Shareable bool `json:"shareable,omitempty"`
 }
 

@@ -51,6 +51,9 @@ func (c *Command) importMatching(
 			"save the rows to a file, and import the file")
 	}
 	switch {
+	case err != nil && len(names) > 1: // the file is fine, but the command is ambiguous
+		c.recordRejection(ctx, h, importlog.NotStored)
+		return err
 	case err != nil:
 		c.recordRejection(ctx, h, importlog.OtherColumns)
 	case len(names) == 1:
@@ -133,10 +136,10 @@ func (c *Command) matchTables(
 		return nil, usererr.WithHint(fmt.Errorf("%s matches none of the node's tables; %s", src.Name,
 			strings.Join(mismatches, "; ")), "correct the file, or choose a table with --table")
 	case len(names) > 1 && !c.AllTables:
-		return nil, usererr.WithHint(fmt.Errorf("%s has the columns of several tables: %s", src.Name,
+		return names, usererr.WithHint(fmt.Errorf("%s has the columns of several tables: %s", src.Name,
 			strings.Join(names, ", ")), "choose a table with --table, or add --all-tables")
 	case len(names) > 1 && (c.Positive != "" && c.PositiveTable == "" || c.BadRows != ""):
-		return nil, usererr.Usage("--positive and --bad-rows apply to a single table",
+		return names, usererr.Usage("--positive and --bad-rows apply to a single table",
 			"import the file into each table with --table; a table remembers --positive")
 	case c.AllTables:
 		for _, why := range mismatches {

@@ -19,6 +19,9 @@ import (
 // TableFlag defines the --table flag.
 type TableFlag struct {
 	Table string `help:"The table to use. Required if the node has several tables, unless a schema or an imported file's columns identify it." placeholder:"NAME"`
+
+	// MayShare lets a schema that only widens a table also mark its existing columns as shareable.
+	MayShare bool `kong:"-"`
 }
 
 // TableHint adds a hint to an error about the choice of a table.
@@ -84,6 +87,9 @@ func (f TableFlag) setSchema(
 		if hasRows(all, name) {
 			read = ignoredButStored(held, schema)
 		}
+		if widen && !f.MayShare {
+			keepUnshared(t, held, schema)
+		}
 		if widen {
 			schema, err = widened(ctx, t, table, held, schema, hasRows(all, name))
 		} else if read != nil {
@@ -113,6 +119,22 @@ func (f TableFlag) setSchema(
 		return h, err
 	}
 	return h.WithTable(name), nil
+}
+
+// keepUnshared clears Shareable in the columns of schema that the table (`held`) does not share.
+// Proposed values cannot be erased, so a routine import must not undo the owner's decision.
+func keepUnshared(t *cli.Terminal, held, schema *schemas.Schema) {
+	var kept []string
+	for i := range schema.Columns {
+		c := &schema.Columns[i]
+		if k := schemas.ColumnIndex(held, c.Name); k >= 0 && c.Shareable && !held.Columns[k].Shareable {
+			c.Shareable, kept = false, append(kept, c.Name)
+		}
+	}
+	if kept != nil {
+		fmt.Fprintf(t.Err, "note: table %s does not share the values of %s; to mark them as shareable, "+
+			"run choir data schema FILE\n", held.Name, schemas.QuotedList(kept))
+	}
 }
 
 const ignoreHint = "to remove the column: (1) delete all imports; (2) set the schema; (3) import " +

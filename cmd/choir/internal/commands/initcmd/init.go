@@ -5,9 +5,7 @@ package initcmd
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -72,11 +70,14 @@ func (c *Command) Run(t *cli.Terminal) error {
 	}
 	schema.TestSplit = true
 	warnings = append(warnings, c.draftWarnings(schema)...)
+	j := jobPlan{schema: schema, parties: cmp.Or(c.Parties, len(drafts)), plain: c.Plain,
+		purpose: cmp.Or(c.Purpose, "to predict "+schema.Label)}
+	if j.masked() {
+		warnings = append(warnings, c.sizeWarnings()...)
+	}
 	for _, warning := range warnings {
 		fmt.Fprintln(t.Err, "warning:", format.OneLine(warning))
 	}
-	j := jobPlan{schema: schema, parties: cmp.Or(c.Parties, len(drafts)), plain: c.Plain,
-		purpose: cmp.Or(c.Purpose, "to predict "+schema.Label)}
 	if err := c.write(schema, j); err != nil {
 		return err
 	}
@@ -128,25 +129,6 @@ func (c *Command) readDrafts() (drafts []merge.Source, err error) {
 		drafts = append(drafts, merge.Source{Name: path, Schema: s})
 	}
 	return drafts, nil
-}
-
-// warningComment matches a column of a draft whose comment has a warning.
-var warningComment = regexp.MustCompile(`(?m)^ *- \{name: "?(.+?)"?, .*# .*warning: ([^\r\n]*)`)
-
-// draftWarnings returns the first warning in the drafts' comments about each merged column, such as
-// one about label leakage. The organiser has not seen what the parties' commands printed.
-func (c *Command) draftWarnings(merged *schemas.Schema) (warnings []string) {
-	seen := map[string]bool{}
-	for _, path := range c.Drafts {
-		text, _ := os.ReadFile(path) // readDrafts has reported any error
-		for _, m := range warningComment.FindAllStringSubmatch(string(text), -1) {
-			if column := m[1]; !seen[column] && schemas.ColumnIndex(merged, column) >= 0 {
-				seen[column] = true
-				warnings = append(warnings, fmt.Sprintf("%s: column %s: %s", path, column, m[2]))
-			}
-		}
-	}
-	return warnings
 }
 
 // partyNames returns the node names that the drafts' file names suggest. It returns none if they

@@ -147,7 +147,8 @@ func (j *folderJob) syncTable(ctx context.Context, s *shop, reimport bool) error
 		j.warn(j.lostTableWarning(s))
 	}
 	if had.Schema != schema {
-		var table tableimport.TableFlag // if it is empty, a new table becomes the node's default
+		// The schema file is the local shops' own. Without a name, a new table becomes the default.
+		table := tableimport.TableFlag{MayShare: true}
 		if len(j.tableJobs()) > 1 {
 			table.Table = j.schema.Name
 		}

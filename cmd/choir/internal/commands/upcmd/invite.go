@@ -186,7 +186,13 @@ func (c *InviteCommand) newInvitation(
 		}
 		jobs = append(jobs, j)
 	}
-	return invitation{Name: c.Name, invitedJob: jobs[0], MoreJobs: jobs[1:]}, nil
+	inv = invitation{Name: c.Name, invitedJob: jobs[0], MoreJobs: jobs[1:]}
+	if weakened := inv.weakenedJob(); weakened != "" && c.Job == nil {
+		return inv, usererr.WithHint(fmt.Errorf("another job lacks the protection of job %s, so the "+
+			"node's policy could not require it", weakened), "invite the node only for that job with "+
+			"--job "+weakened+", or name every job with --job to accept the weaker policy")
+	}
+	return inv, nil
 }
 
 // checkShops compares the names on the command line with those of the local shops.

@@ -54,6 +54,9 @@ func fetchJobs(
 func describeInvitedJob(
 	ctx context.Context, f *client.Federation, j *choirv1.JobStatus, schemaFile string,
 ) (out invitedJob, err error) {
+	if j.Update.GetWaits() != "" { // for example for an approval, so it may never take effect
+		j.PendingSpec = nil
+	}
 	var text []byte
 	table, err := f.TableSchema(ctx, j)
 	switch {

@@ -261,7 +261,10 @@ func (c *JoinCommand) printSummary(m *member) error {
 	if flags := m.Dialect.String(); flags != "" && c.File == "" {
 		dialect = "The first file is expected to have these format options: " + flags + "\n"
 	}
-	early := ""
+	early, allTables := "", ""
+	if len(m.MoreJobs) > 0 {
+		allTables = " --all-tables"
+	}
 	if m.config.Policy == (node.Policy{}) { // protected jobs keep to their schedule
 		early = " An operator can start that run early:\n  choir job continue " + m.Job
 	}
@@ -269,8 +272,8 @@ func (c *JoinCommand) printSummary(m *member) error {
 		"url": urlOf(m.config), "model": m.Model, "unit": unit},
 		"\nNode %s has joined, and serves predictions at %s. Its keys and data are in %s.\n%s\nThe "+
 			"node runs until you press Ctrl-C. In a second terminal, you can run:\n  choir data import%s "+
-			"FILE\n  choir predict%[5]s %s FILE > scored.csv\n  choir node compare%[5]s\n\nThe node's "+
-			"rows are used for training from the job's next run.%[7]s\n\nTo run the node as a service, "+
-			"press Ctrl-C, and %[8]s",
-		m.Name, urlOf(m.config), m.dir, dialect, flag, m.Model, early, install)
+			"FILE%[9]s\n  choir predict%[5]s %s FILE > scored.csv\n  choir node compare%[5]s %s\n\nThe "+
+			"node's rows are used for training from the job's next run.%[7]s\n\nTo run the node as a "+
+			"service, press Ctrl-C, and %[8]s",
+		m.Name, urlOf(m.config), m.dir, dialect, flag, m.Model, early, install, allTables)
 }

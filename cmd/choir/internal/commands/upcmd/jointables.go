@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -55,12 +56,20 @@ func (c *JoinCommand) fillTables(ctx context.Context, m *member) error {
 	if c.File == "" {
 		return nil
 	}
-	return c.importOnce(ctx, m)
+	imported, _ := os.ReadFile(filepath.Join(m.config.Dir, importedFile)) // absent at first
+	err := c.importOnce(ctx, m, imported)
+	if err != nil && imported != nil && ctx.Err() == nil {
+		// The node has rows from an earlier start, so it must serve again.
+		m.progress.printf("choir: warning: %s\nhint: import the file with choir data import",
+			format.OneLine(err.Error()))
+		return nil
+	}
+	return err
 }
 
-// importOnce imports the data file unless an earlier start did. Importing it again would undo later
+// importOnce imports the data file unless `imported` lists it. Importing it again would undo later
 // changes to its rows.
-func (c *JoinCommand) importOnce(ctx context.Context, m *member) error {
+func (c *JoinCommand) importOnce(ctx context.Context, m *member, imported []byte) error {
 	if info, err := os.Stat(c.File); err != nil || !info.Mode().IsRegular() {
 		return c.importFile(ctx, m, c.Flags) // a pipe can be read only once
 	}
@@ -68,8 +77,6 @@ func (c *JoinCommand) importOnce(ctx context.Context, m *member) error {
 	if err != nil {
 		return usererr.FileError("data file", err)
 	}
-	record := filepath.Join(m.config.Dir, importedFile)
-	imported, _ := os.ReadFile(record) // the first start has no record
 	if strings.Contains(string(imported), digest) {
 		m.progress.printf("%s was imported at an earlier start; to import it again, use choir data "+
 			"import", c.File)
@@ -82,7 +89,7 @@ func (c *JoinCommand) importOnce(ctx context.Context, m *member) error {
 	if err := c.importFile(ctx, m, flags); err != nil {
 		return err
 	}
-	return seal.WriteFile(record, append(imported, digest+"\n"...))
+	return seal.WriteFile(filepath.Join(m.config.Dir, importedFile), append(imported, digest+"\n"...))
 }
 
 // detectFormat returns the user's format options together with those that a draft would detect.
@@ -106,6 +113,8 @@ func (c *JoinCommand) importFile(ctx context.Context, m *member, flags rowsfile.
 	}
 	if len(m.MoreJobs) > 0 {
 		rows.AllTables, rows.PositiveTable = true, first.Name
+	} else {
+		rows.Table = first.Name
 	}
 	err = rows.Run(ctx, stderrTerminal(m.t))
 	if errors.Is(err, store.ErrOverlap) {

@@ -72,11 +72,27 @@ func (inv invitation) policy() (p node.Policy) {
 	return p
 }
 
+// weakenedJob names a job whose masks or differential privacy the policy cannot require, because
+// another job lacks them. It returns "" if there is none.
+func (inv invitation) weakenedJob() string {
+	common := inv.policy()
+	for _, j := range inv.jobs() {
+		if own := j.ownPolicy(); own.Updates != common.Updates || own.Protect != common.Protect {
+			return j.Job
+		}
+	}
+	return ""
+}
+
+func (j invitedJob) ownPolicy() node.Policy { return invitation{invitedJob: j}.policy() }
+
 // statement is an invitation's terms as choir join shows them.
 type statement struct {
 	Name   string         `json:"name"`
 	Jobs   []jobStatement `json:"jobs"`
 	Policy node.Policy    `json:"policy"`
+	// Weakened is the result of invitation.weakenedJob.
+	Weakened string `json:"weakened_job,omitempty"`
 }
 
 type jobStatement struct {
@@ -92,7 +108,7 @@ type jobStatement struct {
 
 // statement derives what the owner reads from what the node applies, so the two cannot differ.
 func (inv invitation) statement() (statement, error) {
-	out := statement{Name: inv.Name, Policy: inv.policy()}
+	out := statement{Name: inv.Name, Policy: inv.policy(), Weakened: inv.weakenedJob()}
 	for _, j := range inv.jobs() {
 		table, err := j.table()
 		if err != nil {
@@ -110,7 +126,7 @@ func (inv invitation) statement() (statement, error) {
 			} else if c.Name != table.Label {
 				s.Inputs = append(s.Inputs, c.Name)
 			}
-			if c.Shareable && out.Policy == (node.Policy{}) {
+			if c.Shareable && j.ownPolicy() == (node.Policy{}) {
 				s.Shareable = append(s.Shareable, c.Name)
 			}
 		}
@@ -140,6 +156,10 @@ func (s statement) String() string {
 		if j.MinimumCohort > 0 {
 			line("minimum cohort", format.Count(j.MinimumCohort, "node"))
 		}
+	}
+	if s.Weakened != "" {
+		fmt.Fprintf(&b, "Warning: the other jobs can reveal what the protection of job %s hides.\n",
+			s.Weakened)
 	}
 	if s.Policy == (node.Policy{}) {
 		b.WriteString("Joining stores no policy, so the node accepts any job of this federation.\n")

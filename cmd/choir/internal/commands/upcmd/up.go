@@ -45,8 +45,9 @@ complete.
 
 Run the same command again to resume. It then imports files that have changed, adds new shops, and
 applies your edits to shops.yaml, schema.yaml and job.yaml. New rows and settings take effect in the
-job's next run; choir job continue NAME starts that run right away. If job.yaml specifies stronger
-privacy protection than the existing job has, the job is paused.
+job's next run; choir job continue NAME starts that run right away, unless the job is masked or
+private. If job.yaml specifies stronger privacy protection than the existing job has, the job is
+paused.
 
 To run several jobs, list them in shops.yaml, as in jobs: [job.yaml, late/job.yaml]; see
 docs/how-to/several-jobs.md.
