@@ -46,9 +46,6 @@ func (c *Coordinator) update(
 			doing, name,
 			protocol.SwitchToMasking.Version(), s.Speaks())
 	}
-	if err := c.rounds.KeepProposedValues(s, j, req); err != nil {
-		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
-	}
 	if err := c.reusePublicSets(ctx, j, req); err != nil {
 		return nil, rpcError(doing, err)
 	}
@@ -67,7 +64,7 @@ func (c *Coordinator) update(
 	done := func(s *state.State) bool {
 		j := s.Jobs[name]
 		return j != nil && (j.HasUpdate(cmd) || j.Update == nil && j.HasSettings(cmd)) &&
-			(len(cmd.TableSettings) == 0 || bytes.Equal(j.TableSettings, cmd.TableSettings))
+			(len(cmd.TableSettings) == 0 || bytes.Equal(currentTableSettings(j), cmd.TableSettings))
 	}
 	repeated := done(s)
 	if req.DryRun {
@@ -146,7 +143,7 @@ func (c *Coordinator) describeCommitted(
 func (c *Coordinator) addUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
-	out.Spec, out.TableSettings = j.MustSpec(), j.TableSettings
+	out.Spec, out.TableSettings = j.MustSpec(), currentTableSettings(j)
 	if j.Update == nil {
 		return
 	}

@@ -34,3 +34,13 @@ func shareableFor(
 	}
 	return all
 }
+
+// currentTableSettings returns a job's table settings, in which added proposals count as a merge.
+func currentTableSettings(j *state.Job) []byte {
+	settings, err := tablespec.Parse(j.TableSettings)
+	if err != nil || j.Extensions == 0 {
+		return j.TableSettings
+	}
+	settings.Merged = true
+	return settings.Encode()
+}

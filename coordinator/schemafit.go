@@ -17,10 +17,14 @@ func (c *Coordinator) addSchemaFit(
 ) {
 	out.OddNodes = c.presence.OutlierNodes(ctx, s, j)
 	misfit, spec := schemafit.Of(j.Review.Message(), out.OddNodes), j.MustSpec()
+	proposed, refusal := c.rounds.ProposalStatus(ctx, s, j)
+	if refusal != "" {
+		out.Notes = append(out.Notes, "the values that nodes propose were not added: "+refusal)
+	}
 	if misfit == nil {
 		return
 	}
-	misfit.Baskets = j.Declared().Family.Baskets
+	misfit.Baskets, misfit.Proposed = j.Declared().Family.Baskets, proposed && refusal == ""
 	table := "TABLE"
 	if reads, err := state.Reads(spec); err == nil {
 		table = reads.Table

@@ -28,7 +28,7 @@ type Updated struct {
 	NeedsPlan bool `json:",omitempty"`
 	// Extended is true if proposed values have been added for the next run.
 	Extended bool `json:",omitempty"`
-	// CatchUp is set if the last change added proposed values.
+	// CatchUp is set if a change of the schema has discarded the job's model.
 	CatchUp CatchUp `json:",omitzero"`
 }
 

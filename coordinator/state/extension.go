@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -60,7 +61,7 @@ func (s *State) MayExtend(j *Job, now int64) bool {
 }
 
 // CatchUp describes the release that a job with a fixed number of rounds must beat after a schema
-// extension. One run from scratch may be too short to beat a model that was trained for many runs.
+// change. One run from scratch may be too short to beat a model that was trained for many runs.
 // Later runs therefore continue the new model. Further extensions would discard it, so they wait
 // until it is released or has been trained for as long.
 type CatchUp struct {
@@ -130,9 +131,19 @@ func (j *Job) afterExtension(spec *choirv1.JobSpec, served Release) *Updated {
 		u = *j.Updated
 	}
 	u.NeedsPlan, u.Extended = true, true
-	// Early stopping, or a family with its own number of rounds, trains a whole model in one run.
-	if spec.MinGainPpm == 0 && j.Declared().Family.Rounds == 0 && u.CatchUp.Release != served.Version {
-		u.CatchUp = CatchUp{Release: served.Version, Runs: j.Runs.SinceAnew}
-	}
+	u.CatchUp = j.nextCatchUp(spec, served, true)
 	return &u
+}
+
+// nextCatchUp returns the job's CatchUp after a change to spec, which may discard its model.
+func (j *Job) nextCatchUp(spec *choirv1.JobSpec, served Release, discards bool) CatchUp {
+	switch {
+	// Early stopping, or a family with its own number of rounds, trains a whole model in one run.
+	case spec.MinGainPpm > 0 || jobspec.Declare(spec).Family.Rounds > 0:
+	case j.Updated != nil && j.Updated.CatchUp.Release == served.Version:
+		return j.Updated.CatchUp
+	case discards:
+		return CatchUp{Release: served.Version, Runs: j.Runs.SinceAnew}
+	}
+	return CatchUp{}
 }

@@ -360,7 +360,11 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	spent := j.Declared().Privacy.Protects() && (j.Wakes == 0 || j.Ending.Resumes) &&
 		j.runHasClosedRound()
 	served, _ := t.Baseline(spec)
-	j.Updated = &Updated{Over: served.Version,
+	var catchUp CatchUp
+	if protocol.ValueProposals.In(t.Speaks()) && served.Version > 0 {
+		catchUp = j.nextCatchUp(spec, served, u.Reshapes && schemaDigest(was) != schemaDigest(spec))
+	}
+	j.Updated = &Updated{Over: served.Version, CatchUp: catchUp,
 		NeedsPlan: j.UpdateNeedsPlan() || j.Updated != nil && j.Updated.NeedsPlan}
 	spec.Rounds = was.Rounds
 	if err := j.storeRounds(spec); err != nil {

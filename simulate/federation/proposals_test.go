@@ -116,7 +116,7 @@ func TestProposedBrandsAreServedAfterOneRun(t *testing.T) {
 	}
 }
 
-func TestUpdatesKeepProposedValues(t *testing.T) {
+func TestUpdatesCannotLoseProposedValuesByAccident(t *testing.T) {
 	tier.Long.Require(t)
 	for name, padding := range map[string]int{"inline": 0, "blob": 300} {
 		t.Run(name, func(t *testing.T) {
@@ -132,11 +132,9 @@ func TestUpdatesKeepProposedValues(t *testing.T) {
 					s.t.Errorf("%d rounds, schema blob %x", spec.EveryRounds, spec.SchemaBlob)
 				}
 				s.wantAdded("[{node-01 brand [luxury]}]")
-				if u := s.send(asUpdate(s.fromFiles(rounds(3)))); !u.Repeated {
-					s.t.Errorf("unchanged files: %v", u)
-				}
-				if u := s.send(asUpdate(s.fromFiles(rounds(2)))); len(u.Changes) != 1 {
-					s.t.Errorf("other rounds: %v", u)
+				_, err := s.Operator().SubmitJob(s.t.Context(), asUpdate(s.fromFiles(rounds(3))))
+				if err == nil || !strings.Contains(err.Error(), "would lose values of brand (luxury)") {
+					s.t.Errorf("an update without the value: %v", err)
 				}
 				narrow := asUpdate(s.fromFiles(rounds(3)))
 				narrow.Narrow = true
@@ -192,7 +190,10 @@ func TestShortRunsKeepUpWithATrickleOfValues(t *testing.T) {
 		before, gap := s.job("job").Release, s.amountOf("fancy")-s.amountOf("plain")
 		for run := range 10 {
 			s.importText(far, orderHeader+s.orders(fmt.Sprint("line", run), 50, 10))
-			s.rests()
+			notes := fmt.Sprint(s.rests().Notes)
+			if run == 1 && !strings.Contains(notes, "adds the proposed values") {
+				t.Errorf("while a value waits: %s", notes)
+			}
 			if now := s.amountOf("fancy") - s.amountOf("plain"); now < .9*gap {
 				t.Fatalf("after run %d, the predicted difference fell from %.1f to %.1f", run, gap, now)
 			}
@@ -200,6 +201,53 @@ func TestShortRunsKeepUpWithATrickleOfValues(t *testing.T) {
 		status := s.job("job")
 		if status.Release == before || !strings.Contains(string(status.Spec.Schema), "line3") {
 			t.Errorf("release %d after %d, with %s", status.Release, before, status.Spec.Schema)
+		}
+		s.stopJob()
+	}, withBrands)
+}
+
+func TestJobStatusSaysWhyProposalsWereRefused(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 1, 1, 2, func(s *shops) {
+		mlp := func(d *job.Description) { d.Architecture.Name = "mlp" }
+		s.send(s.fromFiles(mlp,
+			func(d *job.Description) { d.Name, d.Model, d.Every = "base", "base", 0 }))
+		s.until("a release", time.Minute, func() bool { return s.job("base").Release > 0 })
+		tuned := s.fromFiles(mlp)
+		tuned.Spec.Start = &choirv1.ReleaseRef{Model: "base", Version: 1}
+		s.send(tuned)
+		s.rests()
+		s.importText(far, orderHeader+s.orders("luxury", 80, 40))
+		if notes := fmt.Sprint(s.rests().Notes); strings.Contains(notes, "wait for the next run") ||
+			!strings.Contains(notes, "not added: the job would lose its pretrained weights") {
+			t.Error(notes)
+		}
+		s.stopJob()
+	}, withBrands)
+}
+
+func TestShortRunsCatchUpAfterAMerge(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 1, 1, 2, func(s *shops) {
+		short := func(d *job.Description) { withTrees(d); d.Rounds, d.Architecture.Rate = 2, .05 }
+		s.send(s.fromFiles(short))
+		for range 3 {
+			s.rests()
+		}
+		before, wider := s.job("job").Release, *s.cfg.Schema.WithoutKeys()
+		wider.Columns = slices.Clone(wider.Columns)
+		wider.Columns[1].Categories = []string{"plain", "fancy", "luxury"}
+		s.send(&choirv1.SubmitJobRequest{Update: s.recurring(&wider, short)})
+		if s.rests().Release != before {
+			s.t.Fatal("one run from scratch beat the served model")
+		}
+		// Another update must not end the catching up.
+		s.send(&choirv1.SubmitJobRequest{Update: s.recurring(&wider, short,
+			func(d *job.Description) { d.Every *= 2 })})
+		for run := 0; s.rests().Release == before; run++ {
+			if run == 6 {
+				s.t.Fatal(describe(s.job("job")))
+			}
 		}
 		s.stopJob()
 	}, withBrands)

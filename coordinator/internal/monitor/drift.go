@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
@@ -87,11 +86,12 @@ func (a *assessor) watchedJobs() map[string]string {
 	return models
 }
 
-// learnHint says how job j can learn the drifted values. Retraining alone does not help with values
-// that the job's schema lacks.
-func (d *drift) learnHint(j *state.Job) string {
+// learnHint says how a job can learn a column's drifted values. Retraining alone does not help with
+// values that the job's schema lacks.
+func (a *assessor) learnHint(d *drift, column string) string {
+	j := a.State.Jobs[d.job]
 	if d.unknown && !j.Ended() && j.MustSpec().EveryMs > 0 && (j.Update == nil || !j.Update.Reshapes) {
-		return mergeHint(j)
+		return a.mergeHint(j, column)
 	}
 	return retrainHint(j)
 }
@@ -114,7 +114,7 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 				overview.Nodes(d.nodes), how),
 			Cure: nodeStatusHint + "; if the data source (a calling application or an export) has " +
 				"changed, for example to another unit, correct the source and replace the affected imports; " +
-				"if the values are correct, " + d.learnHint(a.State.Jobs[d.job])}
+				"if the values are correct, " + a.learnHint(d, column)}
 		if len(d.models) == 1 {
 			c.Model, c.Job = d.models[0], d.job
 		}
@@ -125,7 +125,7 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 			c.Cure = livequality.SkewHint(c.Job) + "; " + nodeStatusHint
 			if d.unknown {
 				c.Cure = "check how the application spells the values; if they are new, import rows that " +
-					"have them; then " + d.learnHint(a.State.Jobs[d.job])
+					"have them; then " + a.learnHint(d, column)
 			}
 		}
 		a.add(c, d.nodes...)

@@ -90,19 +90,26 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 	if left := describeUncovered(j); left != "" && spec.EveryMs > 0 && j.Update == nil {
 		add(overview.Schema, "has a schema that does not cover the nodes' rows: "+left,
-			"if the values are correct, "+mergeHint(j))
+			"if the values are correct, "+a.mergeHint(j, j.Shareable...))
 	}
 }
 
-// mergeHint says how to add the nodes' new values to the schema of a recurring job.
-func mergeHint(j *state.Job) string {
+// mergeHint says how to add the nodes' new values to the schema of a recurring job. It first
+// advises waiting if a node proposes values for one of the columns.
+func (a *assessor) mergeHint(j *state.Job, columns ...string) string {
+	proposed := slices.ContainsFunc(a.Nodes, func(n Node) bool {
+		return slices.ContainsFunc(n.Condition.GetProposals(), func(p *choirv1.ValueProposal) bool {
+			return p.Job == j.Name && slices.Contains(columns, p.Column)
+		})
+	})
 	var table struct{ Name string }
 	_ = json.Unmarshal(j.MustSpec().Schema, &table) // without a name, the hint has a placeholder
 	then := "run " + schemafit.MergeCommand(j.Name)
 	if j.Declared().Family.Has(capability.Trainer) {
 		then = "submit a new job whose schema and trainer model include them"
 	}
-	return "ask each owner to run " + schemafit.ExportCommand(cmp.Or(table.Name, "TABLE")) +
+	return schemafit.AwaitProposals(proposed) +
+		"ask each owner to run " + schemafit.ExportCommand(cmp.Or(table.Name, "TABLE")) +
 		", then " + then + "; if values are still missing, they are rare or look personal, so owners " +
 		"must add --all and review the file"
 }

@@ -245,7 +245,8 @@ func (a *assessor) addDegradation(v *modelView, degradation livequality.Degradat
 	if v.isUnmeasured() {
 		c.Text += fmt.Sprintf(" (release %d)", v.LiveRelease)
 		c.Cure = fmt.Sprintf("check the nodes' exports; new rows will show whether release %d "+
-			"performs better", v.Release)
+			"performs better; nodes report one value per day (UTC), so this alert stays until they have "+
+			"measured it on a later day's rows", v.Release)
 	} else if before, ok := a.rollbackTarget(v.release); ok {
 		c.Cure += fmt.Sprintf("; if release %d is the cause, run choir model rollback %s --to %d",
 			v.Release, v.Model, before.Version)

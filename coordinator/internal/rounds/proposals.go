@@ -13,7 +13,6 @@ import (
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
-	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -37,12 +36,13 @@ func (rs *Rounds) addProposedValues(
 	if !s.MayExtend(j, now) {
 		return false
 	}
+	rs.refusedValues.Delete(j.Name)
 	cmd, err := rs.extension(ctx, s, j, now, term)
 	if cmd != nil && err == nil {
 		err = rs.ProposeAsLeader(ctx, cmd)
 	}
 	if err != nil && ctx.Err() == nil {
-		rs.Config.Log.Warn("cannot add proposed values to a job's schema", "job", j.Name, "error", err)
+		rs.refuseValues(j, err)
 	}
 	return rs.Replica.State().Jobs[j.Name] != j
 }
@@ -63,8 +63,7 @@ func (rs *Rounds) extension(
 		}
 		wider, added, err := rs.extendColumn(j, next, column, proposed[column])
 		if err != nil {
-			rs.Config.Log.Warn("cannot add proposed values to a column", "job", j.Name, "column", column,
-				"error", err)
+			rs.refuseValues(j, fmt.Errorf("column %s: %w", column, err))
 			continue
 		}
 		next, e.Added = wider, append(e.Added, added...)
@@ -136,7 +135,13 @@ func (rs *Rounds) extendColumn(
 	for _, v := range proposed {
 		values, proposer[v.value] = append(values, v.value), v.node
 	}
-	schema, err := withValues(j, p.Schema, map[string][]string{column: values})
+	settings, err := tablespec.Parse(j.TableSettings)
+	if err != nil {
+		return nil, nil, err
+	}
+	source := &schemas.Schema{Columns: []schemas.Column{p.Schema.Columns[k]}}
+	source.Columns[0].Categories = values
+	schema, err := settings.Extend(p.Schema, merge.Source{Name: "the proposals", Schema: source})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -156,31 +161,6 @@ func (rs *Rounds) extendColumn(
 	}
 	_, err = rs.Memory.Check(spec, 0)
 	return next, added, cmp.Or(err, p.checkShape(next))
-}
-
-// withValues appends values to the lists of a job's schema. Spellings that the job's table treats
-// as equal count as one value.
-func withValues(
-	j *state.Job, schema *schemas.Schema, values map[string][]string,
-) (*schemas.Schema, error) {
-	settings, err := tablespec.Parse(j.TableSettings)
-	if err != nil {
-		return nil, err
-	}
-	base, source := *schema, &schemas.Schema{}
-	base.Grow, base.FoldWidth = settings.Grow, settings.FoldWidth
-	for _, c := range schema.Columns {
-		if len(c.Categories) > 0 && len(values[c.Name]) > 0 {
-			c.Categories = values[c.Name]
-			source.Columns = append(source.Columns, c)
-		}
-	}
-	wider, err := merge.Extend(&base, merge.Source{Name: "the proposals", Schema: source})
-	if err != nil {
-		return nil, err
-	}
-	wider.Grow, wider.FoldWidth = schema.Grow, schema.FoldWidth
-	return wider, nil
 }
 
 // checkExtension returns an error if extending the job to `next` has a cost that only an operator
@@ -218,50 +198,23 @@ func (rs *Rounds) checkExtension(
 	return nil
 }
 
-// KeepProposedValues adds the values that a job got from proposals to the schema in a job update,
-// because the operator's schema file lacks them. An update with --narrow drops them.
-func (rs *Rounds) KeepProposedValues(
-	s *state.State, j *state.Job, req *choirv1.SubmitJobRequest,
-) error {
-	if j.Extensions == 0 || req.Narrow {
-		return nil
+// ProposalStatus reports whether nodes propose values that a job's schema has room for. If this
+// coordinator refused to add values before the last run, it also returns the reason.
+func (rs *Rounds) ProposalStatus(
+	ctx context.Context, s *state.State, j *state.Job,
+) (proposed bool, refusal string) {
+	if !s.TakesProposals(j, rs.Config.Now()) {
+		return false, ""
 	}
-	schema, err := jobspec.Schema(req.Spec)
-	if schema == nil || err != nil {
-		return err
+	if p, err := rs.ParsedJob(j); err != nil || len(rs.proposedValues(ctx, s, j, p.Schema)) == 0 {
+		return false, ""
 	}
-	current, err := rs.ParsedJob(j)
-	if err != nil {
-		return err
-	}
-	proposed, kept := loggedValues(s, j.Name), map[string][]string{}
-	for _, c := range current.Schema.Columns {
-		kept[c.Name] = slices.DeleteFunc(slices.Clone(c.Categories),
-			func(value string) bool { return !proposed[columnValue{c.Name, value}] })
-	}
-	if schema, err = withValues(j, schema, kept); err != nil {
-		return fmt.Errorf("keep the values that nodes proposed: %w; to drop them, add --narrow", err)
-	}
-	req.Spec.Schema = schema.Encode()
-	return nil
+	why, _ := rs.refusedValues.Load(j.Name)
+	refusal, _ = why.(string)
+	return true, refusal
 }
 
-// loggedValues returns every proposed value that was ever added to a job's schema.
-func loggedValues(s *state.State, job string) map[columnValue]bool {
-	values := map[columnValue]bool{}
-	for i := range s.Log.Size() {
-		raw := s.Log.Record(i)
-		if audit.Kind(raw[1]) != audit.KindSchemaExtended { // see State.TermRecords
-			continue
-		}
-		record, _ := audit.Decode(raw)
-		if r, ok := record.(*audit.SchemaExtended); ok && r.Job == job {
-			for _, a := range r.Added {
-				for _, value := range a.Values {
-					values[columnValue{a.Column, value}] = true
-				}
-			}
-		}
-	}
-	return values
+func (rs *Rounds) refuseValues(j *state.Job, err error) {
+	rs.Config.Log.Warn("cannot add proposed values to a job's schema", "job", j.Name, "error", err)
+	rs.refusedValues.Store(j.Name, err.Error())
 }

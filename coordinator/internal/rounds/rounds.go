@@ -105,6 +105,8 @@ type Rounds struct {
 	// lastStored caches the digest of the most recently stored model's weights, which avoids
 	// reading the model file again.
 	lastStored atomic.Pointer[knownWeights]
+	// refusedValues maps a job to the reason why proposed values were not added before its last run.
+	refusedValues sync.Map
 
 	mu         sync.Mutex // guards the fields below
 	collectors map[attempt.ID]*Collector

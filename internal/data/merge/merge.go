@@ -19,7 +19,8 @@ type Source struct {
 }
 
 // Extend returns a copy of base with the values and ranges of the sources. Existing values keep
-// their positions. It ignores columns that base lacks. The error names every conflict.
+// their positions, and columns their kinds. It ignores columns that base lacks. The error names
+// every conflict.
 func Extend(base *schemas.Schema, sources ...Source) (*schemas.Schema, error) {
 	out := *base
 	out.Columns = slices.Clone(base.Columns)
@@ -31,7 +32,10 @@ func Extend(base *schemas.Schema, sources ...Source) (*schemas.Schema, error) {
 				continue
 			}
 			c := &out.Columns[k]
-			if describe(c) != describe(&other) {
+			if c.Kind == schemas.Key || c.Owner && c.Hashed { // such a column holds any value
+				continue
+			}
+			if describe(c) != describe(&other) && (c.Name == out.Label || !generalise(&other, *c)) {
 				conflicts = append(conflicts, fmt.Errorf("column %s is %s, but in %s it is %s",
 					c.Name, describe(c), source.Name, describe(&other)))
 				continue

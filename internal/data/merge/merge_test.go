@@ -131,3 +131,18 @@ func TestExtendKeepsPositionsAndWidensHistories(t *testing.T) {
 		t.Errorf("a conflict gives %v", err)
 	}
 }
+
+func TestExtendReadsCategoriesAsDraftsDoes(t *testing.T) {
+	draft := Source{"south", parse(t, `{name: c, kind: category, categories: ["1", "9"]}`)}
+	for _, column := range []string{"kind: numeric, max: 5", "kind: id, hashed: true, max: 99",
+		"kind: text, length: 8, buckets: 99, words: 1", "group: true", "owner: true"} {
+		base := parse(t, "{name: c, "+column+"}")
+		want := parse(t, "{name: c, "+strings.Replace(column, "max: 5", "max: 9", 1)+"}")
+		if got, err := Extend(base, draft); err != nil || got.Digest() != want.Digest() {
+			t.Errorf("%s: got %+v, %v", column, got, err)
+		}
+	}
+	if _, err := Extend(parse(t, "{name: c, kind: numeric, max: 5}|label: c"), draft); err == nil {
+		t.Error("classes were merged into a numeric label")
+	}
+}

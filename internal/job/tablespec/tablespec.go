@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/merge"
 	"choir.example/internal/data/schemas"
 )
 
@@ -24,8 +25,8 @@ type Settings struct {
 	Key       []string            `json:"key,omitempty"`
 	Shareable []string            `json:"shareable,omitempty"`
 	Aliases   map[string][]string `json:"aliases,omitempty"`
-	// Merged is true if the job's schema has values from choir job update --merge, which its schema
-	// file may lack.
+	// Merged is true once a merge or a proposal has added to the job's schema. Job updates then keep
+	// the values and ranges that the schema file lacks.
 	Merged bool `json:"merged,omitempty"`
 }
 
@@ -80,4 +81,17 @@ func (s Settings) Table(job *schemas.Schema) (*schemas.Schema, error) {
 		c.Aliases, c.Digest, c.Dim = s.Aliases[c.Name], "", 0
 	}
 	return schemas.ParseSchema(table.Encode())
+}
+
+// Extend is merge.Extend for a job's schema. Spellings that the table treats as equal count as one
+// value.
+func (s Settings) Extend(job *schemas.Schema, sources ...merge.Source) (*schemas.Schema, error) {
+	base := *job
+	base.Grow, base.FoldWidth = s.Grow, s.FoldWidth
+	wider, err := merge.Extend(&base, sources...)
+	if err != nil {
+		return nil, err
+	}
+	wider.Grow, wider.FoldWidth = job.Grow, job.FoldWidth
+	return wider, nil
 }

@@ -42,6 +42,7 @@ type Job struct {
 	Columns     []Column  `json:"columns,omitempty"`
 	Odd         []Outlier `json:"odd_nodes,omitempty"`
 	Baskets     bool      `json:"-"` // whether the job trains a basket recommender
+	Proposed    bool      `json:"-"` // whether nodes propose new values
 }
 
 // MaxNamed is the maximum number of columns or nodes listed in a message.
@@ -99,15 +100,23 @@ func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) 
 			"rows again; then "+learn)
 	}
 	if j.Baskets && j.LeftOutRows > 0 {
-		lines = append(lines, fmt.Sprintf("%s; to train on them, run %s on such a node, and then %s",
-			DescribeNewItems(j.LeftOutRows), ExportCommand(table), widen))
+		lines = append(lines, fmt.Sprintf("%s; to train on them, %srun %s on such a node, and then %s",
+			DescribeNewItems(j.LeftOutRows), AwaitProposals(j.Proposed), ExportCommand(table), widen))
 	}
 	if left := DescribeExcluded(j.LeftOutRows, j.Columns); left != "" && !j.Baskets {
 		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; if the "+
-			"rows are correct, run %s on each node that has them, and then %s",
-			left, ExportCommand(table), widen))
+			"rows are correct, %srun %s on each node that has them, and then %s",
+			left, AwaitProposals(j.Proposed), ExportCommand(table), widen))
 	}
 	return lines
+}
+
+// AwaitProposals returns the advice that precedes a manual merge if values have been proposed.
+func AwaitProposals(proposed bool) string {
+	if !proposed {
+		return ""
+	}
+	return "wait for the next run, which normally adds the proposed values; if that is not enough, "
 }
 
 // ExportCommand returns the command that writes a table's schema to a file for use in a job.

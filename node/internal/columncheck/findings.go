@@ -27,6 +27,8 @@ type Findings struct {
 	Told bool `json:"told,omitempty"`
 	// Baskets is true for a basket recommender. LeftOutRows then counts the rows with new items.
 	Baskets bool `json:"baskets,omitempty"`
+	// Proposed is true if the node proposes new values for the job's schema.
+	Proposed bool `json:"proposed,omitempty"`
 }
 
 // Lines formats the findings and their fixes for the node owner.
@@ -40,16 +42,16 @@ func (f Findings) Lines() (lines []string) {
 		}
 		lines = append(lines, line)
 	}
+	export := schemafit.AwaitProposals(f.Proposed) + "run " + schemafit.ExportCommand(f.Table)
 	if f.Baskets && f.LeftOutRows > 0 {
-		lines = append(lines, fmt.Sprintf("job %s: %s. To train on them, run %s and send FILE to the "+
-			"job's operator", f.Job, schemafit.DescribeNewItems(f.LeftOutRows),
-			schemafit.ExportCommand(f.Table)))
+		lines = append(lines, fmt.Sprintf("job %s: %s. To train on them, %s and send FILE to the "+
+			"job's operator", f.Job, schemafit.DescribeNewItems(f.LeftOutRows), export))
 	}
 	if len(f.LeftOut) > 0 && !f.Baskets {
 		lines = append(lines, fmt.Sprintf("the schema of job %s does not fully cover this node's %d "+
-			"rows: %s. If the rows are correct, run %s and send FILE to the job's operator, who can run "+
+			"rows: %s. If the rows are correct, %s and send FILE to the job's operator, who can run "+
 			"choir job show %s to see what to do with it", f.Job, f.Rows,
-			schemafit.DescribeExcluded(f.LeftOutRows, f.LeftOut), schemafit.ExportCommand(f.Table), f.Job))
+			schemafit.DescribeExcluded(f.LeftOutRows, f.LeftOut), export, f.Job))
 	}
 	return lines
 }

@@ -375,6 +375,8 @@ func (w *Watch) known() (all []Findings) {
 		w.mu.Unlock()
 		if len(f.Odd)+len(f.LeftOut) > 0 {
 			f.Told = len(f.Odd) > 0 && j.Plain && !w.rowsProtected()
+			f.Proposed = slices.ContainsFunc(w.Proposals(),
+				func(p *choirv1.ValueProposal) bool { return p.Job == f.Job })
 			all = append(all, f)
 		}
 	}

@@ -73,6 +73,8 @@ type Submission struct {
 	SchemaFile string
 	Resolved   bool // true if the job uses a default architecture or a default number of rounds
 
+	// ResetColumns names the columns in which a job update keeps no merged or proposed values.
+	ResetColumns []string
 	// LocalNodes names the nodes on which the caller sets the schema itself.
 	LocalNodes []string
 	Excluded   []Exclusion // the nodes that a job update would exclude; set by SendUpdate

@@ -11,10 +11,13 @@ import (
 
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/merge"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"
 	"choir.example/internal/usererr"
@@ -37,11 +40,11 @@ func Merged(
 	if err != nil {
 		return nil, err
 	}
-	sources, err := readSources(base, paths, stderr)
+	settings, err := tablespec.Parse(present.TableSettings)
 	if err != nil {
 		return nil, err
 	}
-	settings, err := tablespec.Parse(present.TableSettings)
+	sources, err := readSources(base, settings, paths, stderr)
 	if err != nil {
 		return nil, err
 	}
@@ -49,8 +52,7 @@ func Merged(
 		settings = tablespec.Of(sources[0].Schema)
 		settings.Shareable = nil
 	}
-	base.Grow, base.FoldWidth = settings.Grow, settings.FoldWidth // match spellings as tables do
-	merged, err := merge.Extend(base, sources...)
+	merged, err := settings.Extend(base, sources...)
 	if err != nil {
 		return nil, usererr.WithHint(err, "ask the owner for the output of choir data schema -o json, "+
 			"or remove the column from the file")
@@ -59,18 +61,21 @@ func Merged(
 	spec.Rounds = spec.EveryRounds
 	s := &Submission{
 		SubmitJobRequest: &choirv1.SubmitJobRequest{Spec: spec, TableSettings: settings.Encode()}}
-	s.setSchema(schemas.WithoutGrowth(merged))
+	s.setSchema(merged)
 	return s, nil
 }
 
 // readSources reads the schemas to merge into base, and names the columns that a merge ignores.
 func readSources(
-	base *schemas.Schema, paths []string, stderr io.Writer,
+	base *schemas.Schema, settings tablespec.Settings, paths []string, stderr io.Writer,
 ) (sources []merge.Source, _ error) {
 	for _, path := range paths {
 		schema, err := rowsfile.ReadTableSchema(path)
 		if err != nil {
 			return nil, err
+		}
+		for _, c := range slices.Concat(base.Columns, settings.Omitted) {
+			rename(schema, slices.Concat([]string{c.Name}, c.Aliases, settings.Aliases[c.Name]), base)
 		}
 		if schema.Name != base.Name && schema.Label != base.Label {
 			return nil, usererr.WithHint(fmt.Errorf("%s describes table %s with label %s, but the job "+
@@ -92,10 +97,39 @@ func readSources(
 	return sources, nil
 }
 
-// keepMerged adds the values and ranges of earlier merges to the schema from the job file.
+// rename finds a draft's column by any of its names, as choir init does, and gives it the first
+// one. It skips columns that the job's schema has under their own name.
+func rename(draft *schemas.Schema, names []string, base *schemas.Schema) {
+	k := slices.IndexFunc(draft.Columns, func(c schemas.Column) bool {
+		return schemas.ColumnIndex(base, c.Name) < 0 && slices.ContainsFunc(names, func(n string) bool {
+			return infer.SameName(n, c.Name) || slices.Contains(c.Aliases, n)
+		})
+	})
+	if k < 0 || schemas.ColumnIndex(draft, names[0]) >= 0 {
+		return
+	}
+	old := draft.Columns[k].Name
+	draft.Columns[k].Aliases = nil
+	for i := range draft.Columns {
+		c := &draft.Columns[i]
+		for _, name := range []*string{&c.Name, &c.Of, &c.By, &c.Since, &draft.Label} {
+			if *name == old {
+				*name = names[0]
+			}
+		}
+	}
+}
+
+// keepMerged adds the job's values and ranges to the schema from the job file, which lacks those of
+// merges and proposals. It skips the columns in s.ResetColumns.
 func (s *Submission) keepMerged(
-	ctx context.Context, f *client.Federation, present *choirv1.JobStatus,
+	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, stderr io.Writer,
 ) error {
+	for _, name := range s.ResetColumns {
+		if s.schema == nil || schemas.ColumnIndex(s.schema, name) < 0 {
+			return usererr.Usage("--reset: the schema has no column named "+name, "")
+		}
+	}
 	stored, err := tablespec.Parse(present.TableSettings)
 	if err != nil || !stored.Merged || s.schema == nil {
 		return err
@@ -108,20 +142,30 @@ func (s *Submission) keepMerged(
 	base, kept := *s.schema, schemas.Schema{}
 	base.Columns = slices.Clone(base.Columns)
 	for _, old := range latest.Columns {
-		if k := schemas.ColumnIndex(&base, old.Name); k >= 0 && base.Columns[k].Alike(&old) {
+		reset := slices.Contains(s.ResetColumns, old.Name) || slices.Contains(s.ResetColumns, old.Of)
+		if k := schemas.ColumnIndex(&base, old.Name); k >= 0 && !reset && base.Columns[k].Alike(&old) {
 			base.Columns[k].Categories, kept.Columns = old.Categories, append(kept.Columns, old)
 		}
 	}
-	merged, err := merge.Extend(&base, merge.Source{Name: "the job", Schema: &kept},
+	settings, err := tablespec.Parse(s.TableSettings)
+	if err != nil {
+		return err
+	}
+	const hint = "to use only the file's values or range for a column, run choir job update with " +
+		"--narrow --reset COLUMN"
+	merged, err := settings.Extend(&base, merge.Source{Name: "the job", Schema: &kept},
 		merge.Source{Name: s.SchemaFile, Schema: s.schema})
 	if err != nil {
-		return usererr.WithHint(err, "to drop the merged values, run choir job update with --narrow")
+		return usererr.WithHint(err, hint)
 	}
-	settings, err := tablespec.Parse(s.TableSettings)
+	if extra := job.SchemaRemovals(merged, s.schema); extra != "" {
+		fmt.Fprintf(stderr, "choir: note: the job keeps %s, which the schema file lacks; %s\n",
+			format.OneLine(extra), hint)
+	}
 	settings.Merged = true
 	s.TableSettings = settings.Encode()
 	s.setSchema(merged)
-	return err
+	return nil
 }
 
 // setSchema replaces the schema in the job's specification.

@@ -89,10 +89,8 @@ func (s *Submission) Replace(
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, stderr); err != nil {
 		return nil, err
 	}
-	if !narrow {
-		if err := s.keepMerged(ctx, f, present); err != nil {
-			return nil, err
-		}
+	if err := s.keepMerged(ctx, f, present, stderr); err != nil {
+		return nil, err
 	}
 	s.RenewStatistics, s.Narrow = renew, narrow
 	reply, err := s.SendUpdate(ctx, f, present, stderr)

@@ -31,6 +31,8 @@ type updateCommand struct {
 	DryRun          bool `help:"Check the update, and list its changes and the nodes that it would exclude, without applying it."`
 	RenewStatistics bool `help:"Add permission to recompute statistics to the terms of a masked or private job. A masked job may then also train on recent rows only, and start trial runs. An update that retrains from scratch always requests this permission."`
 	Narrow          bool `help:"Allow the new schema to remove columns or values, or to narrow a range."`
+
+	Reset []string `help:"With --narrow, drop the merged and proposed values of these columns, and use the schema file's." placeholder:"COLUMN"`
 }
 
 // Help returns the detailed text for --help.
@@ -48,8 +50,8 @@ settings end a run in progress, and enabling secure aggregation waits for choir 
 use --schema, also set that schema in the job file.
 
 --merge reads drafts, or the files that owners write with choir data schema -o json. Later updates
-keep the merged values, unless you pass --narrow. Every update first lists the nodes that it would
-exclude.
+keep merged and proposed values, except in the columns that --reset names. Every update first lists
+the nodes that it would exclude.
 
 Example: choir job update purchase --merge north.json south.json`
 }
@@ -80,7 +82,7 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		file.DryRun, file.RenewStatistics = c.DryRun, c.RenewStatistics
 		reply, err = file.SendUpdate(ctx, f, present, t.Err)
 	} else {
-		file.DryRun = c.DryRun
+		file.DryRun, file.ResetColumns = c.DryRun, c.Reset
 		reply, err = file.Replace(ctx, f, present, c.RenewStatistics, c.Narrow, t.Err)
 	}
 	if err != nil {
@@ -128,6 +130,8 @@ func (c *updateCommand) readJobFile(
 	ctx context.Context, t *cli.Terminal,
 ) (*jobfile.Submission, error) {
 	switch {
+	case len(c.Reset) > 0 && !c.Narrow:
+		return nil, usererr.Usage("--reset removes values from the job's schema", "add --narrow")
 	case c.Merge && (c.Narrow || c.Schema != "" || c.Public != ""):
 		return nil, usererr.Usage("--merge cannot be combined with --narrow, --schema or --public",
 			"make that change in a separate update")
