@@ -32,7 +32,7 @@ type commandLine struct {
 	Demo        democmd.Command            `cmd:"" help:"Run a demo federation on this machine."`
 	Try         trycmd.Command             `cmd:"" help:"Compare federated training with training at each shop alone."`
 	Init        initcmd.Command            `cmd:"" help:"Prepare a federation from the draft schemas of its parties."`
-	Up          upcmd.Command              `cmd:"" help:"Run a federation from a directory that choir try or choir init created."`
+	Up          upcmd.Command              `cmd:"" help:"Run a federation from the output of choir try or choir init."`
 	Invite      upcmd.InviteCommand        `cmd:"" help:"Create an invitation file for another machine."`
 	Join        upcmd.JoinCommand          `cmd:"" help:"Enrol this machine with an invitation and run its node."`
 	Status      statuscmd.Command          `cmd:"" help:"Show model quality and open alerts."`

@@ -46,14 +46,13 @@ func (c *Command) importMatching(
 		whole = pipe
 	}
 	names, err := c.matchTables(ctx, t, h, all, head, src)
-	if len(names) > 1 && head != nil {
+	if err == nil && len(names) > 1 && head != nil {
 		err = usererr.Usage("cannot import standard input or a pipe into several tables",
 			"save the rows to a file, and import the file")
 	}
 	switch {
 	case err != nil && len(names) > 1: // the file is fine, but the command is ambiguous
 		c.recordRejection(ctx, h, importlog.NotStored)
-		return err
 	case err != nil:
 		c.recordRejection(ctx, h, importlog.OtherColumns)
 	case len(names) == 1:
