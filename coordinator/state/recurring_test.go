@@ -112,6 +112,9 @@ func (d *recurring) train(available string) {
 	d.tell(`cut_round { KEY }`)
 	d.tell(`charge { KEY mechanism: %q }`, state.Mechanism(d.job().MustSpec()))
 	evaluation := func(good int) string {
+		if measuring == 0 {
+			return fmt.Sprintf("evaluations { updates: %d } ", len(nodes))
+		}
 		return fmt.Sprintf("evaluations { updates: %d $eval(%d; 700×%d 200×%d; 300×60) } ", len(nodes),
 			measuring, good, 40-good)
 	}

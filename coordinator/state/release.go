@@ -137,11 +137,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		return err
 	}
 	if spec.EveryMs > 0 {
-		outcome := RunReleased
-		if rel.Withheld() != "" {
-			outcome = RunLost
-		}
-		t.finishRun(j, spec, c.TimeMs, outcome, nil)
+		t.finishRun(j, spec, c.TimeMs, t.outcomeOf(j, rel), nil)
 		return nil
 	}
 	t.end(j, JobFinished, reasons.Plain(spent))

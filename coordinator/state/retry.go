@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"time"
 
+	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -28,7 +29,7 @@ const (
 	// awaiting a person's decision.
 	RunOvertaken = "overtaken"
 	// RunHeld means that the model was not released because too few of the nodes that evaluated
-	// earlier releases also evaluated this model.
+	// earlier releases also evaluated this model, or too few nodes evaluated a first model.
 	RunHeld   = "held"
 	RunFailed = "failed"
 )
@@ -59,6 +60,19 @@ const maxFirstRetryDelay = time.Minute
 func retryDelay(spec *choirv1.JobSpec, runs uint32) int64 {
 	every := int64(spec.EveryMs)
 	return min(min(maxFirstRetryDelay.Milliseconds(), every/8)<<min(runs-1, 30), every)
+}
+
+// outcomeOf returns the outcome of a run that has created release r. If too few nodes evaluated it,
+// the run is retried early, unless each retry would train the unevaluated model further.
+func (s *State) outcomeOf(j *Job, r Release) string {
+	switch {
+	case r.Withheld() == "":
+		return RunReleased
+	case protocol.FirstRunRetries.In(s.Speaks()) && r.Variants[0].Evaluation.Nodes == 0 &&
+		s.StartsOver(j):
+		return RunHeld
+	}
+	return RunLost
 }
 
 // finishRun records the outcome of a run that completed all its rounds, and schedules the job's

@@ -43,6 +43,19 @@ func TestAFailedRunRestsLongerEachTime(t *testing.T) {
 	d.wantPause(time.Minute)
 }
 
+// Logs of protocol version 4 must replay with their original schedule.
+func TestAnUnevaluatedFirstRunIsRetriedSinceVersion5(t *testing.T) {
+	for version, want := range map[int]struct {
+		outcome string
+		pause   time.Duration
+	}{4: {state.RunLost, day}, 5: {state.RunHeld, time.Minute}} {
+		d := newRecurring(t, version, "")
+		d.idle = everybody
+		d.run(everybody, want.outcome)
+		d.wantPause(want.pause)
+	}
+}
+
 func TestAnOperatorStartsTheNextRunEarly(t *testing.T) {
 	d := backedByAll(t, "")
 	d.wantPause(day)

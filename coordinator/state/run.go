@@ -61,6 +61,17 @@ func (s *State) PastOf(j *Job) review.Past {
 		Grows:    !j.Declared().Family.Has(capability.Gradients)}
 }
 
+// StartsOver reports whether a job's next run should train from scratch because nodes serve no
+// release and could not evaluate its last model. Without early stopping, that model may be
+// overfitted. It returns false if the job's terms or pretrained weights rule out a new start.
+func (s *State) StartsOver(j *Job) bool {
+	spec := j.MustSpec()
+	_, serves := s.Baseline(spec)
+	made, ok := s.Made(j)
+	return !serves && ok && made.Withheld() != "" && s.RunsByPlan(j) && j.MayRenew() &&
+		!s.keepsWeights(j, spec)
+}
+
 // checkPlan returns an error if a plan is invalid or not allowed for the job.
 func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 	valid := func(w review.Window) bool {

@@ -202,6 +202,8 @@ const (
 	ValueProposals Feature = V5
 	// Parties makes a job's first round wait for a given number of nodes.
 	Parties Feature = V5
+	// FirstRunRetries repeats a run early if too few nodes evaluated a job's first model.
+	FirstRunRetries Feature = V5
 
 	// Models and training
 	//

@@ -101,6 +101,9 @@ func (rs *Rounds) scheduledPlan(
 	if !rs.mayPlan(ctx, s, j) {
 		return review.Plan{}
 	}
+	if s.StartsOver(j) {
+		return review.Plan{Anew: true, Why: "the last run's model could not be evaluated"}
+	}
 	plan, _ := review.Next(s.PastOf(j), now, true)
 	// This is a regular run, not a trial. Never leave plan.Why empty. The plan could then equal the
 	// zero value, which means "no plan".
