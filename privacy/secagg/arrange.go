@@ -169,7 +169,8 @@ func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate
 		reason := "the node's fixed group is missing " + strings.Join(missing, ", ")
 		if len(missing) == 0 {
 			reason = fmt.Sprintf("the node's fixed group has %d nodes, but the job and the nodes' "+
-				"policies require %d to %d", len(names), d.terms().minGroupSize(), MaxGroup)
+				"policies require %d to %d", len(names), d.terms().minGroupSize(), MaxGroup) +
+				d.missingPins()
 		}
 		for _, c := range d.members {
 			a.exclude(c, reason)
@@ -243,6 +244,27 @@ func (d *draftGroup) add(c *candidate) {
 		d.demands[i].Colluders += int(flag(m.distrusts(c)))
 	}
 	d.members, d.demands = append(d.members, c), append(d.demands, own)
+}
+
+// missingPins returns a message suffix that names up to three members that need a larger group and
+// have not pinned all other members.
+func (d *draftGroup) missingPins() string {
+	var clauses []string
+	for i, c := range d.members {
+		var unpinned []string
+		for _, m := range d.members {
+			if c.distrusts(m) {
+				unpinned = append(unpinned, m.Name)
+			}
+		}
+		if len(unpinned) > 0 && d.job.join(d.demands[i]).minGroupSize() > len(d.members) {
+			slices.Sort(unpinned)
+			clauses = append(clauses, fmt.Sprintf("; the peers file of %s does not list %s", c.Name,
+				strings.Join(unpinned, ", ")))
+		}
+	}
+	slices.Sort(clauses)
+	return strings.Join(clauses[:min(len(clauses), 3)], "")
 }
 
 // dropStrictest removes and returns the member that requires the largest group. In a tie, it
