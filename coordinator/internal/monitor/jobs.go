@@ -77,7 +77,7 @@ func (a *assessor) checkJob(j *state.Job) {
 		}
 		add(overview.Job, failed+a.reasonSuffix(j),
 			"run choir job show "+j.Name+
-				" to see the cause, and fix it; the job retries automatically")
+				" to see the cause, and fix it; the job retries automatically"+peersHint(j))
 	case stall != nil:
 		add(overview.Stalled, stall.text, stall.fix, stall.nodes...)
 	case due > 0 && a.since(due) > weekend:

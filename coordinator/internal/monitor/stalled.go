@@ -56,7 +56,7 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 				"running, run choir job show " + j.Name + " to see why they do not participate; if they " +
 				"are gone permanently, see choir job regroup " + j.Name})
 	case j.Wakes == 0:
-		return a.tooFewNodes(j)
+		return cmp.Or(a.tooFewNodes(j), keepsAbandoning(j), a.lacksFirstEvaluation(j))
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
 		return nil // The job is not stalled, because a run with its changed settings is about to start.
 	case a.isOnHold(j):
@@ -65,6 +65,8 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	case o.Quorum != "" && a.isRunDue(j):
 		return a.unlessStarting(&stall{text: "cannot publish a release: " + o.Quorum, nodes: o.Missing,
 			fix: "start the missing nodes; the job then retries automatically"})
+	case a.lacksFirstEvaluation(j) != nil:
+		return a.lacksFirstEvaluation(j)
 	case j.Ending.Outcome == state.RunHeld && a.isRunDue(j):
 		return &stall{text: "cannot publish a release: " + j.Why().String(), nodes: o.Missing,
 			fix: "start the missing nodes, or " + addValidationRows + "; the job retries automatically"}
@@ -98,7 +100,7 @@ func (a *assessor) tooFewParties(j *state.Job) *stall {
 	for _, r := range slices.Backward(j.Rounds) {
 		if r.Phase == state.PhaseAbandoned && len(j.Rounds) >= int(spec.MaxAttempts) {
 			return &stall{text: "cannot complete its first round: " + r.Reason,
-				fix: "fix the cause, and the job retries automatically" + without}
+				fix: "fix the cause, and the job retries automatically" + peersHint(j) + without}
 		}
 	}
 	return nil
