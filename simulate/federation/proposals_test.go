@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
+	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
@@ -114,6 +115,21 @@ func TestProposedBrandsAreServedAfterOneRun(t *testing.T) {
 			}, withBrands)
 		})
 	}
+}
+
+func TestAProposalOverASlowConnectionLastsUntilTheRun(t *testing.T) {
+	tier.Long.Require(t)
+	const every = 2 * time.Hour // longer than coordinators keep an unconfirmed report
+	withShops(t, 1, 1, 2, func(s *shops) {
+		s.lines[far].Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 300 * time.Millisecond})
+		s.send(s.fromFiles(withTrees, func(d *job.Description) { d.Every = every }))
+		s.rests()
+		s.importText(far, orderHeader+s.orders("luxury", 80, 40))
+		time.Sleep(every - time.Minute)
+		s.rests()
+		s.wantAdded(fmt.Sprintf("[{%s brand [luxury]}]", far))
+		s.stopJob()
+	}, withBrands)
 }
 
 func TestUpdatesCannotLoseProposedValuesByAccident(t *testing.T) {
