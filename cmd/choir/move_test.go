@@ -306,6 +306,9 @@ func TestMoveNamesTheRegroupingThatRestoresReleases(t *testing.T) {
 		if release() != before {
 			m.failf(ruleWorks, "the job has released without a regrouping")
 		}
+		alerts, _, _ := m.command("status -o json")
+		m.wantText(alerts, `"run choir job regroup j, `)
+		m.wantText(alerts, "(n1) cannot return")
 		m.choir("job regroup j --yes")
 		time.Sleep(8 * time.Minute)
 		if release() == before {

@@ -52,9 +52,10 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 		return a.unlessStarting(&stall{nodes: o.MissingMembers,
 			text: "does not start a run, which could release nothing: its fixed sets are missing " +
 				overview.Nodes(o.MissingMembers),
-			fix: "start the missing nodes, and the run starts automatically; if they are already " +
-				"running, run choir job show " + j.Name + " to see why they do not participate; if they " +
-				"are gone permanently, see choir job regroup " + j.Name})
+			fix: cmp.Or(a.fixForRevoked(j),
+				"start the missing nodes, and the run starts automatically; if they are already "+
+					"running, run choir job show "+j.Name+" to see why they do not participate; if they "+
+					"are gone permanently, see choir job regroup "+j.Name)})
 	case j.Wakes == 0:
 		return cmp.Or(a.tooFewNodes(j), keepsAbandoning(j), a.lacksFirstEvaluation(j))
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
@@ -76,6 +77,17 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 			fix: addValidationRows + thenRun(j)}
 	}
 	return nil
+}
+
+// fixForRevoked returns the fix for fixed sets that have revoked members, or "" if they have none.
+func (a *assessor) fixForRevoked(j *state.Job) string {
+	revoked := j.Missing(func(node string) bool { return !a.State.Nodes[node].Revoked })
+	if len(revoked) == 0 {
+		return ""
+	}
+	return "run choir job regroup " + j.Name + ", which first explains what regrouping would " +
+		"reveal; revoked or moved nodes (" + overview.Names(revoked) + ") cannot return. If other " +
+		"nodes are missing too, start them before you regroup"
 }
 
 // tooFewParties describes why a job's first round still waits for its parties. It returns nil if
@@ -122,7 +134,8 @@ func (a *assessor) tooFewNodes(j *state.Job) *stall {
 		text = fmt.Sprintf("cannot publish a release: it needs %d nodes in complete fixed sets, "+
 			"but has %d",
 			o.Needed, o.Available)
-		fix += "; if they are gone permanently, see choir job regroup " + j.Name
+		fix = cmp.Or(a.fixForRevoked(j),
+			fix+"; if they are gone permanently, see choir job regroup "+j.Name)
 	case o.Available+len(o.Missing) < o.Needed:
 		fix = "enrol more nodes that are eligible for the job"
 		if !j.Declared().Masks.On || o.Needed > j.SmallestSet() {
