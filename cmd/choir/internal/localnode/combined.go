@@ -2,13 +2,46 @@ package localnode
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/usererr"
 )
+
+// RowFilter selects a node's rows in a combined file, like a shop's "rows" key in shops.yaml.
+type RowFilter struct {
+	Column string   `yaml:"column"` // the column that names the shop
+	Values []string `yaml:"values"` // this shop's values in that column
+}
+
+func (r *RowFilter) check() error {
+	if r != nil && (r.Column == "" || len(r.Values) == 0) {
+		return setting.Errorf("Rows", " needs a column and values, as in {column: shop, values: [North]}")
+	}
+	return nil
+}
+
+// OwnRows returns the node's filter from shops.yaml, or else the one in its own configuration. It
+// finds shops.yaml from the configuration's path, so it also works for a shop selected by --config.
+func (f File) OwnRows() (*RowFilter, error) {
+	path, err := filepath.Abs(f.path)
+	folder := upfolder.Folder(filepath.Dir(filepath.Dir(path)))
+	if err != nil || folder.NodeConfig(f.Name) != path || !folder.Started() {
+		return f.Rows, err
+	}
+	shops, err := shopsfile.Read(string(folder))
+	for _, s := range shops {
+		if s.Name == f.Name && s.Rows != nil {
+			return (*RowFilter)(s.Rows), nil
+		}
+	}
+	return f.Rows, err
+}
 
 // Combined returns the contents of shops.yaml if the shops share one data file. It returns nil if
 // they do not, or if the selected shop has its own data file. The selected shop is the one named by

@@ -97,17 +97,25 @@ type File struct {
 	Policy node.Policy `yaml:"policy"`
 	// your program that trains external models; see docs/how-to/trainer.md
 	Trainer node.TrainerConfig `yaml:"trainer"`
+	// the rows that "choir data import" takes from a file that several shops share. A file without
+	// the column is imported whole; see docs/how-to/combined-file.md
+	Rows *RowFilter `yaml:"rows"`
 
 	daemon.LogKeys
 	daemon.UnsealKeys
+
+	path string
 }
+
+// Path returns the file that the settings were read from, or "" if they are the defaults.
+func (f File) Path() string { return f.path }
 
 // ReadConfig reads and validates a node's configuration file. Relative paths in the file are
 // resolved against its directory. If path is empty, ReadConfig returns the defaults.
 func ReadConfig(path string) (File, error) {
 	d := node.DefaultConfig()
 	f := File{HTTP: "127.0.0.1:8080", Variant: d.Variant, Poll: d.Poll,
-		LogKeys: daemon.DefaultLog, UnsealKeys: daemon.DefaultUnseal}
+		LogKeys: daemon.DefaultLog, UnsealKeys: daemon.DefaultUnseal, path: path}
 	if path != "" {
 		if err := yamlfile.Read(path, &f); err != nil {
 			return f, usererr.FileError("configuration", err)
@@ -154,7 +162,7 @@ func ReadConfig(path string) (File, error) {
 	}
 	return f, daemon.LocateError(path, f,
 		cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), f.checkTrainer(), f.checkKeep(),
-			f.Config().Validate()))
+			f.Rows.check(), f.Config().Validate()))
 }
 
 // resolveNames converts the node and model names in the configuration to choir's ASCII identifiers.

@@ -20,7 +20,7 @@ import (
 )
 
 // ChooseNode selects the shop for a command that runs in a choir up directory. If there are several
-// shops and no flag selects one, it selects the first and prints a note.
+// shops and no flag selects one, it selects the first that has not moved, and prints a note.
 func (n *Flag) ChooseNode(t *cli.Terminal) error {
 	if shops := n.selectableShops(); shops != nil {
 		n.selectShop(t, shops[0].Name)
@@ -196,8 +196,8 @@ func (n Flag) joinedConfig(folder upfolder.Folder) (string, error) {
 		"run the command on a machine that has joined, or select a node with --config FILE")
 }
 
-// shops returns the choir up directory and the shops that --node can select. It returns no shops if
-// --config selects the node.
+// shops returns the choir up directory and the shops that --node can select, with the default shop
+// first. It returns no shops if --config selects the node.
 func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 	switch {
 	case n.Node == "" && n.Config != "":
@@ -219,7 +219,7 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 	switch {
 	case folder.Started() && folder.Context() == context:
 		shops, err := shopsfile.Read(string(folder))
-		return folder, shops, err
+		return folder, defaultFirst(folder, shops), err
 	case n.Node != "":
 		return "", nil, usererr.Usage("--node selects a shop in a choir up directory, but the context "+
 			context+" is not in such a directory",

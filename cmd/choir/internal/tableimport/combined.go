@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
@@ -26,12 +28,13 @@ func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err erro
 	if _, err := c.source(); err != nil {
 		return err
 	}
-	if c.Labels != "" {
+	if c.Labels != "" || rowsfile.IsImageFolder(c.File) {
 		return c.importWhole(ctx, t)
 	}
-	if c.File == "-" {
-		return usererr.Usage("cannot import a combined file from standard input, because each shop "+
-			"must read the whole file", "save the rows to a file, and import the file")
+	info, err := os.Stat(c.File)
+	if c.File == "-" || err == nil && info.Mode()&os.ModeNamedPipe != 0 {
+		return usererr.Usage("cannot import a combined file from standard input or a pipe, because "+
+			"each shop must read the whole file", "save the rows to a file, and import the file")
 	}
 	each, err := c.forEachShop(t)
 	if err != nil {
@@ -49,8 +52,14 @@ func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err erro
 		return importHint(TableHint(err))
 	}
 	err = importEach(ctx, t, each)
+	if c.combined == nil {
+		if err == nil {
+			noteOtherRows(t, `the node's "rows" setting`, each[0].Filter, counts)
+		}
+		return err
+	}
 	if c.Node != "" && err == nil {
-		noteOtherRows(t, each[0].Filter, counts)
+		noteOtherRows(t, "--node", each[0].Filter, counts)
 	}
 	unknown := c.combined.CheckUnlisted(c.File, counts)
 	if err != nil && unknown != nil {
@@ -66,8 +75,19 @@ func (c *Command) importWhole(ctx context.Context, t *cli.Terminal) error {
 	return c.importToNode(ctx, t)
 }
 
+// nodeFilter returns the filter in the node's own configuration, such as that of a moved shop.
+func (c *Command) nodeFilter() *readers.Filter {
+	file, _ := c.ReadConfig() // the import reports this error
+	return (*readers.Filter)(file.Rows)
+}
+
 // forEachShop returns an import command for each shop that should receive rows from the file.
 func (c *Command) forEachShop(t *cli.Terminal) (each []*Command, _ error) {
+	if c.combined == nil {
+		one := *c
+		one.Filter = c.nodeFilter()
+		return []*Command{&one}, nil
+	}
 	for _, s := range c.combined.Shops {
 		if s.Rows == nil || c.Node != "" && !strings.EqualFold(s.Name, c.Node) {
 			continue
@@ -234,8 +254,8 @@ func printError(t *cli.Terminal, err error) {
 }
 
 // noteOtherRows prints how many of the file's rows were not imported because they do not belong to
-// the shop that --node selects.
-func noteOtherRows(t *cli.Terminal, filter *readers.Filter, counts map[string]int) {
+// the selected shop. `by` names the flag or setting that selects it.
+func noteOtherRows(t *cli.Terminal, by string, filter *readers.Filter, counts map[string]int) {
 	others := 0
 	for value, rows := range counts {
 		if !slices.Contains(filter.Values, value) {
@@ -243,9 +263,9 @@ func noteOtherRows(t *cli.Terminal, filter *readers.Filter, counts map[string]in
 		}
 	}
 	if others > 0 {
-		fmt.Fprintf(t.Err, "note: --node selects one shop, so choir skipped %s with another value in "+
+		fmt.Fprintf(t.Err, "note: %s selects one shop, so choir skipped %s with another value in "+
 			"column %s\n",
-			format.Count(others, "row"),
+			by, format.Count(others, "row"),
 			filter.Column)
 	}
 }

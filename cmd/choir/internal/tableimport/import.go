@@ -200,7 +200,7 @@ func (c *Command) source() (node.Source, error) {
 
 // Run imports a file.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
-	if c.combined != nil {
+	if c.combined != nil || c.Filter == nil && c.nodeFilter() != nil {
 		return c.importCombined(ctx, t)
 	}
 	return c.importToNode(ctx, t)

@@ -52,9 +52,9 @@ const exampleOwner = "example"
 func predictExample(
 	ctx context.Context, file localnode.File, model string, schema, table *schemas.Schema,
 ) (*example, error) {
-	// Skip the sample prediction if the node owner has configured TLS for the node's prediction
-	// server.
-	if file.Certificate != "" {
+	// Skip the sample prediction if the node owner has disabled the node's prediction server or
+	// configured TLS for it.
+	if file.HTTP == "" || file.Certificate != "" {
 		return nil, nil
 	}
 	address := urlOf(file) + "/v2/models/" + url.PathEscape(model)
@@ -177,8 +177,8 @@ func postPrediction(
 }
 
 // command returns the `choir predict` command line that reproduces the example.
-func (e *example) command(model string) string {
-	line := "choir predict " + model
+func (e *example) command(model, flag string) string {
+	line := "choir predict " + model + flag
 	for _, in := range e.Inputs {
 		line += " " + cli.ShellQuote(in.Name) + "=" + cli.ShellQuote(fmt.Sprint(in.Data[0]))
 	}

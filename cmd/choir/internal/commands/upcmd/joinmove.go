@@ -114,7 +114,7 @@ func (c *JoinCommand) importMove(ctx context.Context, m *member) (*node.Move, er
 	if err != nil {
 		return nil, err
 	}
-	err = cmp.Or(settings.apply(m.configPath()), osfile.MkdirAll(m.config.Dir),
+	err = cmp.Or(settings.apply(m.config), osfile.MkdirAll(m.config.Dir),
 		seal.WriteFile(m.Token, []byte(settings.Token)))
 	if err != nil {
 		return nil, err
@@ -194,12 +194,16 @@ func (c *JoinCommand) printTakeover(m *member, move *node.Move) error {
 	if len(move.Regroup) > 0 {
 		masks += regroupAdvice(move)
 	}
+	serves := "no predictions over HTTP"
+	if m.config.HTTP != "" {
+		serves = "predictions at " + urlOf(m.config)
+	}
 	return c.PrintResult(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
 		"url": urlOf(m.config), "unit": unit, "from": move.From, "code": move.Code,
 		"fingerprint": move.Fingerprint, "regroup": append([]string{}, move.Regroup...)},
-		"\nNode %s has taken over from %s, and serves predictions at %s. Its keys and data are in %s.\n"+
+		"\nNode %s has taken over from %s, and serves %s. Its keys and data are in %s.\n"+
 			"To destroy the rows on the old machine, repeat choir node move there with:\n  --finish %s\n%s"+
 			"\nThe node runs until you press Ctrl-C. In a second terminal, you can run:\n  choir data "+
 			"import%s FILE\n\nTo run the node as a service, press Ctrl-C, and %s",
-		m.Name, move.From, urlOf(m.config), m.dir, move.Code, masks, flag, install)
+		m.Name, move.From, serves, m.dir, move.Code, masks, flag, install)
 }

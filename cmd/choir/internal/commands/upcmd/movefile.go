@@ -2,6 +2,7 @@ package upcmd
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"choir.example/cmd/choir/internal/daemon"
@@ -59,6 +61,8 @@ type moveSettings struct {
 	Config  []byte `json:"config"` // lines for node.yaml
 	Peers   []byte `json:"peers,omitempty"`
 	Replies []byte `json:"replies,omitempty"`
+	// HTTP is the prediction server's address. If it is nil, the successor gets an automatic port.
+	HTTP *string `json:"http,omitempty"`
 }
 
 const (
@@ -84,7 +88,17 @@ func settingsToMove(f localnode.File) (s moveSettings, staying []string, err err
 			staying = append(staying, key)
 		}
 	}
+	switch address, path := f.HTTP, f.Path(); {
+	case path == "" || yamlfile.Position(path, "http") == path || isAutomatic(path, address):
+	case address == "" || isLoopback(address):
+		s.HTTP = &address
+	default:
+		staying = append(staying, "http")
+	}
 	slices.Sort(staying)
+	if f.Rows, err = f.OwnRows(); err != nil {
+		return s, nil, err
+	}
 	f.Name, f.Dir, f.HTTP, f.LogKeys, f.UnsealKeys = "", "", "", daemon.LogKeys{}, daemon.UnsealKeys{}
 	var peersErr, repliesErr error
 	if f.Policy.Peers != "" {
@@ -111,9 +125,10 @@ func (s *moveSettings) unpin(fingerprint string) {
 	s.Peers = kept
 }
 
-// apply appends the settings to the configuration file at path, unless it has them already.
-func (s moveSettings) apply(path string) error {
+// apply appends the settings to the successor's configuration file, unless it has them already.
+func (s moveSettings) apply(to localnode.File) error {
 	const heading = "\n# Settings from the previous machine.\n"
+	path := to.Path()
 	text, err := os.ReadFile(path)
 	if err != nil || strings.Contains(string(text), heading) {
 		return err
@@ -125,6 +140,9 @@ func (s moveSettings) apply(path string) error {
 		if err := seal.WriteFile(filepath.Join(filepath.Dir(path), name), body); err != nil {
 			return err
 		}
+	}
+	if s.HTTP != nil && isAutomatic(path, to.HTTP) {
+		text = bytes.Replace(text, []byte(automaticValue(to.HTTP)), []byte(strconv.Quote(*s.HTTP)), 1)
 	}
 	return seal.WriteParts(path, text, []byte(heading), s.Config)
 }

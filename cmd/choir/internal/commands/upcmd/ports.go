@@ -34,15 +34,20 @@ func automaticValue(address string) string {
 	return fmt.Sprintf("%q # automatic port %s; remove this comment to pin it", address, port)
 }
 
+// isAutomatic reports whether choir chose an address in the configuration file at path.
+func isAutomatic(path, address string) bool {
+	text, _ := os.ReadFile(path) // an unreadable file has no automatic address
+	return strings.HasPrefix(address, loopback+":") &&
+		strings.Contains(string(text), automaticValue(address))
+}
+
 // listen opens a TCP listener on an address from the configuration file at path. If the address is
 // automatic and in use, it listens on a free port instead and sets `moved` to true.
 func listen(path, address string) (l net.Listener, moved bool, err error) {
 	if l, err = net.Listen("tcp", address); !sockets.IsInUse(err) {
 		return l, false, err
 	}
-	text, _ := os.ReadFile(path) // an unreadable file has no automatic address
-	if !strings.HasPrefix(address, loopback+":") ||
-		!strings.Contains(string(text), automaticValue(address)) {
+	if !isAutomatic(path, address) {
 		return nil, false, usererr.WithHint(err,
 			"stop the program that uses the port, or change the port in "+path)
 	}

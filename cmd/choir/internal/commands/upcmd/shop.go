@@ -82,7 +82,9 @@ func (d *deployment) noteMoved(s *shop) bool {
 		d.printf("%s; import its new rows there", departure(s.config))
 	}
 	if m.KeepsRows() {
-		d.printf("its old rows stay here until you run choir node move --node %s --finish CODE, with "+
+		d.printf("if %s has not taken over and you have no move file, run choir node move --node %s "+
+			"again", m.To, s.Name)
+		d.printf("the old rows stay here until you run choir node move --node %s --finish CODE, with "+
 			"the code that choir join prints", s.Name)
 	}
 	return m.IsOutgoing()

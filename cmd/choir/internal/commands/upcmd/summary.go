@@ -178,7 +178,7 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 	}
 	if s.Prediction != nil {
 		fmt.Fprintf(&b, "\nA sample prediction, for synthetic input values:\n  %s\n  %s\n",
-			s.Prediction.command(s.Model), s.Prediction.formatOutputs())
+			s.Prediction.command(s.Model, s.predictAt()), s.Prediction.formatOutputs())
 	}
 	s.printNext(&b)
 	_, err := t.Out.Write(b.Bytes())
@@ -205,19 +205,22 @@ func (s summary) printNodes(b *bytes.Buffer) {
 	_ = tab.Print(b, "No node runs on this machine.") // writing to a buffer cannot fail
 }
 
+// predictAt returns a flag that selects a running node, if the default or an input could select one
+// that does not run here.
+func (s summary) predictAt() string {
+	if len(s.NotStarted)+len(s.Moved) == 0 {
+		return ""
+	}
+	return " --node " + s.Nodes[0].Name
+}
+
 func (s summary) printNext(b *bytes.Buffer) {
 	b.WriteString("\nThe federation runs until you press Ctrl-C. In a second terminal, you can run:\n")
 	if dir, err := filepath.Abs(s.Folder); err == nil {
 		fmt.Fprintf(b, "  cd %s\n", cli.ShellQuote(dir))
 	}
 	if len(s.Nodes) > 0 {
-		node := " --node " + s.Nodes[0].Name
-		predictAt, importAt := "", node
-		// Some nodes did not start, and the default node may be one of them. The suggested command
-		// therefore names a running node.
-		if len(s.NotStarted)+len(s.Moved) > 0 {
-			predictAt = node
-		}
+		importAt := " --node " + s.Nodes[0].Name
 		if s.combined {
 			importAt = ""
 		}
@@ -225,7 +228,7 @@ func (s summary) printNext(b *bytes.Buffer) {
 			importAt += " --all-tables"
 		}
 		fmt.Fprintf(b, "  choir predict %s%s FILE > scored.csv\n  choir data import%s FILE\n", s.Model,
-			predictAt, importAt)
+			s.predictAt(), importAt)
 	}
 	for _, name := range s.Awaited {
 		fmt.Fprintf(b, "  choir invite %s\n", name)

@@ -1,0 +1,69 @@
+package upcmd
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"choir.example/cmd/choir/internal/localnode"
+)
+
+// moveConfig moves the settings of a shop whose configuration ends with the given lines. It returns
+// the successor's configuration and the settings that stay.
+func moveConfig(t *testing.T, lines string) (localnode.File, []string) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	read := func(path string) localnode.File {
+		f, err := localnode.ReadConfig(path)
+		must(err)
+		return f
+	}
+	t.Chdir(t.TempDir())
+	must(os.Mkdir("nodes", 0o700))
+	old := filepath.Join("nodes", "a.yaml")
+	for name, text := range map[string]string{"coordinator.yaml": "", old: "name: a\ndir: a\n" + lines,
+		"shops.yaml": `shops: [{name: a, file: all.csv, rows: {column: shop, values: ["01"]}}]`} {
+		must(os.WriteFile(name, []byte(text), 0o600))
+	}
+	settings, staying, err := settingsToMove(read(old))
+	must(err)
+	must(writeNodeConfig("new.yaml", "join", "b", "node"))
+	for range 2 { // an interrupted join is repeated
+		must(settings.apply(read("new.yaml")))
+	}
+	return read("new.yaml"), staying
+}
+
+func TestMoveKeepsAWrittenAddress(t *testing.T) {
+	const automatic = "automatic"
+	for _, c := range []struct {
+		lines, want string
+		stays       bool
+	}{
+		{"http: 127.0.0.1:27555", "127.0.0.1:27555", false},
+		{`http: ""`, "", false},
+		{"http: " + automaticValue("127.0.0.1:12345"), automatic, false},
+		{"", automatic, false},
+		{"http: shop.example:443\ncertificate: c.pem\nkey: k.pem", automatic, true},
+	} {
+		got, staying := moveConfig(t, c.lines)
+		if isAutomatic(got.Path(), got.HTTP) {
+			got.HTTP = automatic
+		}
+		if got.HTTP != c.want || slices.Contains(staying, "http") != c.stays {
+			t.Errorf("%q becomes %q, and %v stay; want %+v", c.lines, got.HTTP, staying, c)
+		}
+	}
+}
+
+func TestMoveFindsTheRowFilterFromTheConfigurationAlone(t *testing.T) {
+	got, _ := moveConfig(t, "")
+	if got.Rows == nil || !slices.Equal(got.Rows.Values, []string{"01"}) {
+		t.Errorf("the successor has the filter %+v; want the value 01", got.Rows)
+	}
+}
