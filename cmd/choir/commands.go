@@ -37,7 +37,7 @@ type commandLine struct {
 	Join        upcmd.JoinCommand          `cmd:"" help:"Enrol this machine with an invitation and run its node."`
 	Status      statuscmd.Command          `cmd:"" help:"Show model quality and open alerts."`
 	Coordinator coordinatorcmd.Command     `cmd:"" help:"Run a coordinator."`
-	Node        nodecmd.Command            `cmd:"" help:"Run a node, or show its status."`
+	Node        nodeCommand                `cmd:"" help:"Run a node, or show its status."`
 	Token       tokencmd.Command           `cmd:"" help:"Manage enrolment tokens for nodes and coordinators."`
 	Credential  credentialcmd.Command      `cmd:"" help:"Manage credentials of operators, officers and auditors."`
 	Cluster     clustercmd.Command         `cmd:"" help:"Manage coordinators and nodes."`
@@ -55,6 +55,12 @@ type commandLine struct {
 	Version     versionCommand             `cmd:"" help:"Print the version."`
 	Completion  completionCommand          `cmd:"" help:"Print a script for shell completion."`
 	Manual      manualCommand              `cmd:"" help:"Print the man page."`
+}
+
+// nodeCommand is `choir node`. A move is completed by choir join, so upcmd implements both sides.
+type nodeCommand struct {
+	nodecmd.Command
+	Move upcmd.MoveCommand `cmd:"" help:"Move the node and its rows to another machine."`
 }
 
 // parserCommands returns the part of commandLine that is needed to parse args. This saves time,

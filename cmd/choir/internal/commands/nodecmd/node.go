@@ -3,8 +3,6 @@
 // a node's rows are in package datacmd.
 package nodecmd
 
-import "choir.example/cmd/choir/internal/commands/upcmd"
-
 // Command is `choir node`.
 type Command struct {
 	Run    runCommand    `cmd:"" default:"withargs" help:"Run an edge node, first enrolling it if a token is given."`
@@ -13,8 +11,7 @@ type Command struct {
 	Reseal resealCommand `cmd:"" help:"Change how the node's keys are encrypted."`
 	Head   headCommand   `cmd:"" help:"Save the newest signed audit log head that the node has seen."`
 
-	Compare compareCommand    `cmd:"" help:"Check whether the federated model beats training on this node alone."`
-	Move    upcmd.MoveCommand `cmd:"" help:"Move the node, with its rows and privacy budget, to another machine."`
+	Compare compareCommand `cmd:"" help:"Check whether the federated model beats training on this node alone."`
 
 	Retire  retireCommand  `cmd:"" help:"Hand the privacy ledger over to a new node, and stop joining private jobs."`
 	Succeed succeedCommand `cmd:"" help:"After restoring another node's backup, take over that node's privacy spending."`

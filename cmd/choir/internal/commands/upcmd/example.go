@@ -57,7 +57,7 @@ func predictExample(
 	if file.HTTP == "" || file.Certificate != "" {
 		return nil, nil
 	}
-	address := urlOf(file) + "/v2/models/" + url.PathEscape(model)
+	address := file.URL() + "/v2/models/" + url.PathEscape(model)
 	var known example
 	if err := postPrediction(ctx, file, address, nil, &known); err != nil {
 		return nil, err

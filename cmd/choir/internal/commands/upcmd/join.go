@@ -269,11 +269,11 @@ func (c *JoinCommand) printSummary(m *member) error {
 		early = " An operator can start that run early:\n  choir job continue " + m.Job
 	}
 	return c.PrintResult(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
-		"url": urlOf(m.config), "model": m.Model, "unit": unit},
+		"url": m.config.URL(), "model": m.Model, "unit": unit},
 		"\nNode %s has joined, and serves predictions at %s. Its keys and data are in %s.\n%s\nThe "+
 			"node runs until you press Ctrl-C. In a second terminal, you can run:\n  choir data import%s "+
 			"FILE%[9]s\n  choir predict%[5]s %s FILE > scored.csv\n  choir node compare%[5]s %s\n\nThe "+
 			"node's rows are used for training from the job's next run.%[7]s\n\nTo run the node as a "+
 			"service, press Ctrl-C, and %[8]s",
-		m.Name, urlOf(m.config), m.dir, dialect, flag, m.Model, early, install, allTables)
+		m.Name, m.config.URL(), m.dir, dialect, flag, m.Model, early, install, allTables)
 }

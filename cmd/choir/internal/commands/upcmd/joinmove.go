@@ -196,10 +196,10 @@ func (c *JoinCommand) printTakeover(m *member, move *node.Move) error {
 	}
 	serves := "no predictions over HTTP"
 	if m.config.HTTP != "" {
-		serves = "predictions at " + urlOf(m.config)
+		serves = "predictions at " + m.config.URL()
 	}
 	return c.PrintResult(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
-		"url": urlOf(m.config), "unit": unit, "from": move.From, "code": move.Code,
+		"url": m.config.URL(), "unit": unit, "from": move.From, "code": move.Code,
 		"fingerprint": move.Fingerprint, "regroup": append([]string{}, move.Regroup...)},
 		"\nNode %s has taken over from %s, and serves %s. Its keys and data are in %s.\n"+
 			"To destroy the rows on the old machine, repeat choir node move there with:\n  --finish %s\n%s"+

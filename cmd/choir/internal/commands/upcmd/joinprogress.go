@@ -93,7 +93,7 @@ func (m *member) observer(started chan<- struct{}, now func() time.Time) node.Ob
 		},
 		Released: func(model string, version uint64, _ string) {
 			at := ""
-			if url := urlOf(m.config); url != "" {
+			if url := m.config.URL(); url != "" {
 				at = " at " + url
 			}
 			m.progress.printf("serving release %d of %s%s", version, model, at)

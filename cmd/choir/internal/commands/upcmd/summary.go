@@ -8,7 +8,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/console"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store"
@@ -100,7 +99,7 @@ func (d *deployment) summarise(ctx context.Context) summary {
 }
 
 func (j *folderJob) lineOf(s *shop, tables []store.Table) nodeLine {
-	line := nodeLine{Name: s.Name, URL: urlOf(s.config), Release: j.servedRelease(s)}
+	line := nodeLine{Name: s.Name, URL: s.config.URL(), Release: j.servedRelease(s)}
 	for _, table := range tables {
 		if table.Name == j.schema.Name {
 			line.Rows = tableimport.CountRows(table)
@@ -123,8 +122,6 @@ func (j *folderJob) schemaAt(s *shop) *schemas.Schema {
 	}
 	return table.Schema()
 }
-
-func urlOf(file localnode.File) string { return file.URL() }
 
 func (d *deployment) startConsole(ctx context.Context) (url string, err error) {
 	// There is no connection, because no coordinator responded during start-up. That has already
