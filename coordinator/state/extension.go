@@ -40,7 +40,15 @@ func (j *Job) Revision() []byte {
 
 // TakesProposals reports whether nodes may propose values for the columns in j.Shareable.
 func (s *State) TakesProposals(j *Job, now time.Time) bool {
-	return len(j.Shareable) > 0 && !j.Declared().Guarded() && !j.Ended() && j.Halted == "" &&
+	if len(j.Shareable) == 0 {
+		return false
+	}
+	// More values would restart a model that is still catching up with the served one.
+	served, _ := s.Baseline(j.MustSpec())
+	if j.catchesUp(served.Version) && j.Runs.SinceAnew < j.Updated.CatchUp.Runs {
+		return false
+	}
+	return !j.Declared().Guarded() && !j.Ended() && j.Halted == "" &&
 		!(j.State == JobPaused && j.PausedForProtection) &&
 		!j.Update.Binds() && !j.Update.AwaitsRegrouping() &&
 		s.Policy.Epsilon == "" && s.Policy.Masks == audit.Masks{} && s.WhyUnapproved(j, now) == ""
@@ -51,10 +59,6 @@ func (s *State) TakesProposals(j *Job, now time.Time) bool {
 func (s *State) MayExtend(j *Job, now int64) bool {
 	if j.State != JobRunning || j.Wakes == 0 || now < j.Wakes || j.Ending.Resumes || j.Update != nil ||
 		!s.TakesProposals(j, time.UnixMilli(now)) {
-		return false
-	}
-	served, _ := s.Baseline(j.MustSpec())
-	if j.catchesUp(served.Version) && j.Runs.SinceAnew < j.Updated.CatchUp.Runs {
 		return false
 	}
 	return j.Updated == nil || !j.Updated.Extended

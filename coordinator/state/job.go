@@ -104,6 +104,8 @@ type Job struct {
 	// Table is a key in the State.Tables map, and identifies the rows that the job reads. It is
 	// empty if the job is a query, or if the protocol version is below 5.
 	Table string `json:",omitempty"`
+	// Copy names the job's table if it is one of TableReports.Copies.
+	Copy string `json:",omitempty"`
 	// PrivateOnly is true if this private job ignores releases that were trained without
 	// differential privacy. The job does not start from such a release. Its model may replace such
 	// a release even if the model's metrics are no better. See State.AvoidsPlain.

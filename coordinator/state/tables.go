@@ -29,8 +29,9 @@ type TableReports struct {
 	Sets [][]string `json:",omitempty"`
 	// Columns lists the columns that the table's first job read.
 	Columns []string `json:",omitempty"`
-	// Copies names the other tables that are assumed to hold the same rows.
-	Copies []string `json:",omitempty"`
+	// Copies holds the other tables that are assumed to have the same rows, each with the sets that
+	// its jobs use. The assumption may be wrong, so no table's sets replace another's.
+	Copies map[string][][]string `json:",omitempty"`
 }
 
 // tableKey returns the key in State.Tables for the rows that a job reads. This is normally the
@@ -80,7 +81,7 @@ func (t *transition) shareSets(j *Job, formed [][]string) {
 	if j.Table == "" || len(formed) == 0 || !j.Declared().NeedsSets() {
 		return
 	}
-	t.noteSets(j.Table, formed)
+	t.noteSets(j, formed)
 	for _, name := range slices.Sorted(maps.Keys(t.Jobs)) {
 		if o := t.Jobs[name]; name != j.Name && o.Table == j.Table && o.Active() == nil {
 			// The error is ignored because the name comes from t.Jobs, so the job exists.
@@ -90,11 +91,27 @@ func (t *transition) shareSets(j *Job, formed [][]string) {
 	}
 }
 
-// noteSets adds fixed sets to a table, replacing any existing sets that overlap them.
-func (t *transition) noteSets(key string, sets [][]string) {
-	table := t.Tables[key]
-	table.Sets = append(disjointFrom(table.Sets, sets), sets...)
-	t.Tables = put(t.Tables, key, table)
+// noteSets adds fixed sets to a job's table, replacing any existing sets that overlap them.
+func (t *transition) noteSets(j *Job, sets [][]string) {
+	table := t.Tables[j.Table]
+	if j.Copy == "" {
+		table.Sets = append(disjointFrom(table.Sets, sets), sets...)
+	} else {
+		table.Copies = put(table.Copies, j.Copy,
+			append(disjointFrom(table.Copies[j.Copy], sets), sets...))
+	}
+	t.Tables = put(t.Tables, j.Table, table)
+}
+
+// SetsFor returns the fixed sets of a job's own table, and those of its assumed copies that do not
+// overlap them.
+func (r TableReports) SetsFor(j *Job) [][]string {
+	sets := slices.Clone(r.Copies[j.Copy])
+	sets = append(sets, disjointFrom(r.Sets, sets)...)
+	for _, name := range slices.Sorted(maps.Keys(r.Copies)) {
+		sets = append(sets, disjointFrom(r.Copies[name], sets)...)
+	}
+	return sets
 }
 
 // inheritSets gives a masked job the fixed sets that other jobs have formed on the same table. It
@@ -102,13 +119,17 @@ func (t *transition) noteSets(key string, sets [][]string) {
 // operator last dissolved for this job. It modifies j, which must not be shared with an earlier
 // State.
 func (t *transition) inheritSets(j *Job) {
-	sets := t.Tables[j.Table].Sets
+	sets := t.Tables[j.Table].SetsFor(j)
 	if len(sets) == 0 || !j.Declared().NeedsSets() {
 		return
 	}
 	dissolved := (&Job{Fixed: j.Former}).setsByNode()
-	j.Fixed = append(slices.Clip(j.Fixed), slices.DeleteFunc(disjointFrom(sets, j.Fixed),
-		func(set []string) bool { return slices.Equal(dissolved[set[0]], set) })...)
+	inherited := slices.DeleteFunc(disjointFrom(sets, j.Fixed),
+		func(set []string) bool { return slices.Equal(dissolved[set[0]], set) })
+	j.Fixed = append(slices.Clip(j.Fixed), inherited...)
+	if len(t.Tables[j.Table].Copies) > 0 { // the sets may come from another table
+		t.noteSets(j, inherited)
+	}
 }
 
 // WhySetsUnfit returns the reason why a job's fixed sets are unsafe, or "" if they are safe. A job
@@ -210,7 +231,7 @@ func (t *transition) indexTables() {
 		j.Table = tableKey(terms[name].Scope)
 		t.noteColumns(j.Table, terms[name].Scope.Columns)
 		if j.Table != "" && len(j.Fixed) > 0 && j.Declared().NeedsSets() {
-			t.noteSets(j.Table, j.Fixed)
+			t.noteSets(j, j.Fixed)
 		}
 	}
 }
@@ -236,6 +257,9 @@ func notePlainBatch(plain map[string]map[string]bool, terms *audit.JobTerms, b *
 func (t *transition) indexJob(j *Job, scope audit.Scope) {
 	if protocol.TableHistory.In(t.Speaks()) {
 		j.Table = t.sharedTableKey(scope)
+		if own := tableKey(scope); own != j.Table {
+			j.Copy = own
+		}
 		t.noteColumns(j.Table, scope.Columns)
 		t.inheritSets(j)
 	}
@@ -250,7 +274,7 @@ func (t *transition) sharedTableKey(scope audit.Scope) string {
 		return ""
 	}
 	for _, key := range keys {
-		if key == own || slices.Contains(t.Tables[key].Copies, own) {
+		if _, isCopy := t.Tables[key].Copies[own]; isCopy || key == own {
 			return key
 		}
 	}
@@ -259,7 +283,7 @@ func (t *transition) sharedTableKey(scope audit.Scope) string {
 		common := slices.DeleteFunc(slices.Clone(scope.Columns),
 			func(name string) bool { return !slices.Contains(table.Columns, name) })
 		if 2*len(common) > min(len(scope.Columns), len(table.Columns)) {
-			table.Copies = append(slices.Clip(table.Copies), own)
+			table.Copies = put(table.Copies, own, nil)
 			t.Tables = put(t.Tables, key, table)
 			return key
 		}

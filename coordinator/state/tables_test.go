@@ -124,25 +124,38 @@ func TestGuardANewPrivateJobFollowsNoPlainRelease(t *testing.T) {
 }
 
 func TestGuardTablesFromOneExportShareTheirSets(t *testing.T) {
-	s, e := stateAt(t, "groups", "enrolled")
-	f := &fleet{t, telling{e, s}, "ada"}
-	submit := func(job, table, columns, sets string) {
-		t.Helper()
-		f.tell(`submit_job { spec { name: %q model: "m" minimum_cohort: 3 protocol: 3 rounds: 9
-			algorithm: "masked" max_attempts: 9 `+given+`}
-			prices {} reads { table: %q columns: [%s] } by: "otto" time_ms: 1 }`, job, table, columns)
-		if got := fmt.Sprint(f.before.Jobs[job].Fixed); got != sets {
-			t.Errorf("job %s has the sets %s, want %s", job, got, sets)
+	// Job j forms the sets. Its table is either the first one or the assumed copy.
+	for _, first := range []string{"returned", "late"} {
+		s, e := stateAt(t, "groups", "enrolled")
+		f := &fleet{t, telling{e, s}, "ada"}
+		submit := func(job, table, columns, sets string) {
+			t.Helper()
+			f.tell(`submit_job { spec { name: %q model: "m" minimum_cohort: 3 protocol: 3 rounds: 9
+				algorithm: "masked" max_attempts: 9 `+given+`}
+				prices {} reads { table: %q columns: [%s] } by: "otto" time_ms: 1 }`, job, table, columns)
+			if got := fmt.Sprint(f.before.Jobs[job].Fixed); got != sets {
+				t.Errorf("%s first: job %s has the sets %s, want %s", first, job, got, sets)
+			}
 		}
+		form := func(nodes string) {
+			f.must(f.inSets(nodes, "7"))
+			f.must(f.share(nodes))
+			f.must(f.abandon(""))
+		}
+		f.adopt(4)
+		submit("first", first, `"at", "price", "size"`, "[]")
+		f.adopt(5)
+		submit("j", "returned", `"at", "price", "brand"`, "[]")
+		form("abc")
+		submit("second", "late", `"at", "price", "distance"`, "[[a b c]]")
+		submit("narrower", "late", `"distance"`, "[[a b c]]")
+		submit("unrelated", "questions", `"at", "text"`, "[]")
+
+		// A regrouping on one table leaves the other's sets alone.
+		f.must(f.control("regroup", 0))
+		form("abd")
+		submit("third", "late", `"distance"`, "[[a b c]]")
+		submit("fourth", "returned", `"at"`, "[[a b d]]")
+		restore(t, snap(t, f.before))
 	}
-	f.adopt(4)
-	submit("j", "returned", `"at", "price", "brand"`, "[]")
-	f.must(f.inSets("abc", "7"))
-	f.must(f.share("abc"))
-	f.must(f.abandon(""))
-	f.adopt(5)
-	submit("second", "late", `"at", "price", "distance"`, "[[a b c]]")
-	submit("narrower", "late", `"distance"`, "[[a b c]]")
-	submit("unrelated", "questions", `"at", "text"`, "[]")
-	restore(t, snap(t, f.before))
 }

@@ -55,7 +55,11 @@ func (a *assessor) lacksFirstEvaluation(j *state.Job) *stall {
 		return nil
 	}
 	made, _ := a.State.Made(j)
+	risk := ""
+	if j.Declared().Masks.On {
+		risk = "; if only one owner imports, the change in the sums reveals statistics of its new rows"
+	}
 	return &stall{text: "could not evaluate its last run: " + made.Withheld(),
 		fix: "ask each owner to run choir node status, and to import more rows if it shows 0 for " +
-			"validation; the job retries automatically, and choir job show " + j.Name + " says when"}
+			"validation; the job retries automatically, and choir job show " + j.Name + " says when" + risk}
 }

@@ -19,6 +19,10 @@ func PrivacyWarnings(s *state.State, j *state.Job) []string {
 		return nil
 	case j.Declared().Privacy.Protects():
 		return privateJobWarnings(s, j, j.MustSpec())
+	case j.Declared().Masks.On && j.Copy != "":
+		return append(maskedJobWarnings(s, j), fmt.Sprintf("table %s has mostly the same columns as "+
+			"table %s, so their jobs use the same fixed sets; if it holds other rows on other nodes, run "+
+			"choir job regroup %s", j.Copy, j.Table, j.Name))
 	case j.Declared().Masks.On:
 		return maskedJobWarnings(s, j)
 	}
@@ -98,7 +102,7 @@ func PlainJobWarnings(s *state.State, j *state.Job) []string {
 		return nil
 	}
 	plain := s.PlainReporters(j)
-	hidden := slices.DeleteFunc(slices.Concat(s.Tables[j.Table].Sets...),
+	hidden := slices.DeleteFunc(slices.Concat(s.Tables[j.Table].SetsFor(j)...),
 		func(node string) bool { return plain[node] })
 	if len(hidden) == 0 {
 		return nil

@@ -58,7 +58,8 @@ func TestDrafts(t *testing.T) {
 			want: "|ignore: [c]"},
 		"one party ignores": {a: number, b: "|ignore: [c]", want: "|ignore: [c]",
 			message: "ignored in b"},
-		"kept":           {a: number, b: "|ignore: [c]", options: Options{Keep: []string{"c"}}, want: number},
+		"kept": {a: number, b: "|ignore: [c]", options: Options{Keep: []string{"c"}},
+			want: number},
 		"unknown option": {options: Options{Keep: []string{"z"}}, want: "conflict", message: "--keep"},
 		"one party lacks": {b: "{name: c, kind: boolean, required: true}", want: flag,
 			message: "missing from a"},
@@ -83,9 +84,10 @@ func TestDrafts(t *testing.T) {
 		"a kept key": {a: "{name: c, key: true}", b: "{name: c, kind: numeric, max: 5, key: true}",
 			options: Options{Keep: []string{"c"}}, want: "{name: c, kind: numeric, max: 5, key: true}"},
 		"spellings of derived columns, and zones": {
-			a:       "{name: at, kind: time, zone: UTC}, {name: h, of: at, part: hour}",
-			b:       "{name: AT, kind: time, zone: Asia/Tokyo}, {name: H, of: AT, part: hour}",
-			want:    "{name: at, kind: time, zone: Asia/Tokyo, aliases: [AT]}, {name: h, of: at, part: hour}",
+			a: "{name: at, kind: time, zone: UTC}, {name: h, of: at, part: hour}",
+			b: "{name: AT, kind: time, zone: Asia/Tokyo}, {name: H, of: AT, part: hour}",
+			want: "{name: at, kind: time, zone: Asia/Tokyo, aliases: [AT]}, " +
+				"{name: h, of: at, part: hour}",
 			message: "uses Asia/Tokyo"},
 		"time": {a: "{name: at, kind: time}|labelDelay: 2d",
 			b:       "{name: AT, kind: time}, {name: h, of: AT, part: hour}|labelDelay: 10d",

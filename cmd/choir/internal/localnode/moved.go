@@ -2,10 +2,7 @@ package localnode
 
 import (
 	"cmp"
-	"slices"
 
-	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/node"
 )
 
@@ -39,14 +36,4 @@ func (n Flag) checkNotMoved(file File) error {
 	}
 	m, err := node.ReadMove(file.Dir)
 	return cmp.Or(err, m.Err())
-}
-
-// defaultFirst puts the first shop that has not moved to another machine at the front.
-func defaultFirst(folder upfolder.Folder, shops []shopsfile.Shop) []shopsfile.Shop {
-	for i, s := range shops {
-		if file, err := ReadConfig(folder.NodeConfig(s.Name)); err != nil || file.MovedTo() == "" {
-			return slices.Concat(shops[i:i+1], shops[:i], shops[i+1:])
-		}
-	}
-	return shops
 }

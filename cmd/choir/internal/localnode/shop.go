@@ -219,7 +219,7 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 	switch {
 	case folder.Started() && folder.Context() == context:
 		shops, err := shopsfile.Read(string(folder))
-		return folder, defaultFirst(folder, shops), err
+		return folder, shops, err
 	case n.Node != "":
 		return "", nil, usererr.Usage("--node selects a shop in a choir up directory, but the context "+
 			context+" is not in such a directory",

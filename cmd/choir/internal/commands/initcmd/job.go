@@ -26,7 +26,7 @@ func (j jobPlan) masked() bool { return !j.plain && j.parties >= minMaskedPartie
 
 // file returns the contents of job.yaml.
 func (j jobPlan) file() []byte {
-	text := fmt.Appendf(nil, `# Trains the default model for the schema; see docs/reference/defaults.md.
+	text := fmt.Appendf(nil, `# Trains the default model; see docs/reference/defaults.md.
 name: %q
 schema: %s
 purpose: %q

@@ -65,7 +65,7 @@ func (inv invitation) policy() (p node.Policy) {
 	if private {
 		p.Protect, p.User, p.MinimumCohort = mechanism.Example, user, cohort
 	}
-	// A node charges more than a job's stated epsilon for shared noise, so that limit would exclude it.
+	// A node charges more than the stated epsilon for shared noise, so that limit would exclude it.
 	if private && ownNoise {
 		p.Epsilon, p.Delta = epsilon, delta
 	}
