@@ -1,10 +1,9 @@
-"""Compares the masked job of choir init with plain jobs on the draft from pooled files.
+"""Compares the masked job of choir init with the plain job that choir try writes from pooled files.
 
     pip install pandas scikit-learn
     python3 bench/parties.py ./choir loans.csv.gz --label default --by lender --parties 0 1 2
 
-"plain" trains the same default model, and "tried" the best model that choir try finds.
-All federations run real nodes without settings. Each fold withholds a fifth of the rows from all
+Both federations run real nodes without settings. Each fold withholds a fifth of the rows from all
 commands, and each party's node scores its own withheld rows. The result is the parties' mean AUC.
 """
 
@@ -69,13 +68,8 @@ def masked(site: Site, names: list[str], label: str) -> list[str]:
 
 
 def plain(site: Site, names: list[str], label: str) -> list[str]:
-    return tried(site, names, label, f"{{name: {label}, schema: schema.yaml, every: 24h}}")
-
-
-def tried(site: Site, names: list[str], label: str, job: str = "") -> list[str]:
     site.run("try", *[f"{name}.csv" for name in names], "--label", label, "--out", "chain")
-    if job:
-        (site.home / "chain/job.yaml").write_text(job)
+    print((site.home / "chain/job.yaml").read_text().splitlines()[0])
     site.start("up", "chain")
     return [f"chain/nodes/{name}.yaml" for name in names]
 
@@ -104,7 +98,7 @@ def main() -> None:
     parties = {f"party-{value}": rows[rows[args.by] == value] for value in args.parties}
     results = pd.DataFrame()
     for fold in range(FOLDS):
-        for federate in masked, plain, tried:
+        for federate in masked, plain:
             with Site(args.choir) as site:
                 for name, own in parties.items():
                     own[own.index % FOLDS != fold].to_csv(site.home / f"{name}.csv", index=False)
@@ -112,8 +106,7 @@ def main() -> None:
                 tests = [own[own.index % FOLDS == fold] for own in parties.values()]
                 aucs = [served_auc(site, c, test, args.label) for c, test in zip(configs, tests, strict=True)]
                 results.loc[fold, federate.__name__] = sum(aucs) / len(aucs)
-    for rival in "plain", "tried":
-        results[f"masked - {rival}"] = results.masked - results[rival]
+    results["difference"] = results.masked - results.plain
     print(pd.concat([results, results.agg(["mean", "sem"])]).round(3))
 
 

@@ -207,8 +207,8 @@ func TestShortRunsKeepUpWithATrickleOfValues(t *testing.T) {
 		for run := range 10 {
 			s.importText(far, orderHeader+s.orders(fmt.Sprint("line", run), 50, 10))
 			notes := fmt.Sprint(s.rests().Notes)
-			if run == 1 && !strings.Contains(notes, "adds the proposed values") {
-				t.Errorf("while a value waits: %s", notes)
+			if run == 1 && strings.Contains(notes, "adds the proposed values") {
+				t.Errorf("the status promises values while the model catches up: %s", notes)
 			}
 			if now := s.amountOf("fancy") - s.amountOf("plain"); now < .9*gap {
 				t.Fatalf("after run %d, the predicted difference fell from %.1f to %.1f", run, gap, now)

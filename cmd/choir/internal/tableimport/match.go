@@ -135,8 +135,9 @@ func (c *Command) matchTables(
 		return nil, usererr.WithHint(fmt.Errorf("%s matches none of the node's tables; %s", src.Name,
 			strings.Join(mismatches, "; ")), "correct the file, or choose a table with --table")
 	case len(names) > 1 && !c.AllTables:
-		return names, usererr.WithHint(fmt.Errorf("%s has the columns of several tables: %s", src.Name,
-			strings.Join(names, ", ")), "choose a table with --table, or add --all-tables")
+		err := fmt.Errorf("%s has the columns of several tables: %s", src.Name, strings.Join(names, ", "))
+		return names, usererr.WithHint(usererr.WithKind(err, importlog.NotStored),
+			"choose a table with --table, or add --all-tables")
 	case len(names) > 1 && (c.Positive != "" && c.PositiveTable == "" || c.BadRows != ""):
 		return names, usererr.Usage("--positive and --bad-rows apply to a single table",
 			"import the file into each table with --table; a table remembers --positive")
