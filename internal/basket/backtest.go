@@ -17,7 +17,7 @@ func (l *Log) TakeTest() (later []Later) {
 			later = append(later, Later{customer, l.Items.namesOf(slices.Collect(b.items))})
 		}
 	}
-	for _, lines := range l.customers {
+	for _, lines := range l.customers.Events {
 		for i := range lines {
 			if lines[i].use == Test {
 				lines[i].use = Train
@@ -54,7 +54,7 @@ func (r *Recommender) Backtest(b Later, all, onlyNew []string) (own, given Outco
 	}
 	l.settle()
 	r.signals.recent = &l.recent
-	r.signals.setHistory(l.customers[b.Customer], &l.calendar)
+	r.signals.setHistory(l.customers.Events[b.Customer], &l.calendar)
 	r.signals.forNextBasket(r.Local)
 	t := &target{has: make([]bool, l.Items.Len())}
 	t.set(bought, r.signals.bought, r.Repeats)

@@ -69,9 +69,9 @@ func (l *Log) trainsOn(customer float64, n line, held holdout) bool {
 // itemSets returns the distinct items that each customer contributes to the counts.
 func (l *Log) itemSets(held holdout) (sets [][]int32) {
 	seenBy, items := make([]int, l.Items.released), []int32(nil)
-	for _, customer := range slices.Sorted(maps.Keys(l.customers)) {
+	for _, customer := range slices.Sorted(maps.Keys(l.customers.Events)) {
 		items = items[:0]
-		for _, n := range slices.Backward(l.customers[customer]) {
+		for _, n := range slices.Backward(l.customers.Events[customer]) {
 			if len(items) < maxCustomerItems && l.trainsOn(customer, n, held) &&
 				seenBy[n.item] <= len(sets) {
 				items, seenBy[n.item] = append(items, n.item), len(sets)+1

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/timeline"
 )
 
 // Log indexes a node's purchases by customer. It is derived from rows, lives only in memory, and is
@@ -13,52 +14,45 @@ import (
 type Log struct {
 	Items *Items
 
-	layout    layout
-	customers map[float64][]line
-	lines     int
-	// changed holds the customers whose lines have changed since the last call of settle. Their
-	// purchases are not in `recent`.
-	changed  map[float64]bool
-	calendar calendar
-	recent   popularity
+	layout layout
+	// The purchases of changed customers are not in `recent` until the next call of settle.
+	customers *timeline.Index[line]
+	calendar  calendar
+	recent    popularity
 	// testSplit is true if the rows come from a table with a test split; see reserves.
 	testSplit bool
 }
 
 // NewLog returns an empty log for the model with the given schema.
 func NewLog(model *schemas.Schema) *Log {
-	return &Log{Items: newItems(model.LabelColumn()), customers: map[float64][]line{},
-		changed: map[float64]bool{}}
+	return &Log{Items: newItems(model.LabelColumn()), customers: timeline.New[line]()}
 }
 
 // Len returns the number of rows in the log.
-func (l *Log) Len() int { return l.lines }
+func (l *Log) Len() int { return l.customers.Len() }
 
 // Add adds a row of the schema s, which must describe a purchase log (see schemas.PurchaseHistory).
 // Items are matched by name, so s may list other items than the model's schema.
 func (l *Log) Add(s *schemas.Schema, row schemas.Row, use Use) {
 	if customer, n, ok := l.edit(s, row); ok {
 		n.use = use
-		lines := l.customers[customer]
-		if len(lines) == cap(lines) { // append would double the capacity
-			lines = append(make([]line, 0, len(lines)+len(lines)/4+2), lines...)
-		}
-		l.customers[customer] = append(lines, n)
-		l.lines++
+		l.customers.Add(customer, n)
 	}
 }
 
 // Remove undoes an earlier Add of the row.
 func (l *Log) Remove(s *schemas.Schema, row schemas.Row) {
 	customer, n, ok := l.edit(s, row)
-	at := slices.IndexFunc(l.customers[customer], func(o line) bool {
-		return o.item == n.item && o.order == n.order && o.quantity == n.quantity &&
-			o.cancelled == n.cancelled && (o.time == n.time || o.sameOrder(n))
-	})
-	if ok && at >= 0 {
-		l.customers[customer] = slices.Delete(l.customers[customer], at, at+1)
-		l.lines--
+	if !ok {
+		return
 	}
+	found := false
+	l.customers.Delete(customer, 0, func(o line) bool {
+		first := !found && o.item == n.item && o.order == n.order && o.quantity == n.quantity &&
+			o.cancelled == n.cancelled && (o.time == n.time || o.sameOrder(n))
+		found = found || first
+		return first
+	})
 }
 
 // edit reads a row, and marks its customer as changed.
@@ -68,8 +62,7 @@ func (l *Log) edit(s *schemas.Schema, row schemas.Row) (customer float64, n line
 	}
 	customer = row[l.layout.customer]
 	n, ok = l.layout.read(row, l.Items)
-	if ok && !l.changed[customer] {
-		l.changed[customer] = true
+	if ok && l.customers.Touch(customer, 0) {
 		l.countRecent(customer, -1)
 	}
 	return customer, n, ok
@@ -79,28 +72,29 @@ func (l *Log) edit(s *schemas.Schema, row schemas.Row) (customer float64, n line
 // pass over all customers.
 func (l *Log) settle() {
 	l.recent.grow(l.Items.Len())
-	if len(l.changed) == 0 {
+	if len(l.customers.Changed) == 0 {
 		return
 	}
-	stale, sameDays := maps.Keys(l.changed), true
+	stale, sameDays := maps.Keys(l.customers.Changed), true
 	for customer := range stale {
-		formBaskets(l.customers[customer])
-		for b := range basketsIn(l.customers[customer]) {
+		formBaskets(l.customers.Events[customer])
+		for b := range basketsIn(l.customers.Events[customer]) {
 			sameDays = sameDays && l.calendar.covers(b.time())
 		}
 	}
 	if !sameDays {
-		l.calendar, l.recent, stale = newCalendar(l.customers), popularity{}, maps.Keys(l.customers)
+		l.calendar, l.recent = newCalendar(l.customers.Events), popularity{}
+		stale = maps.Keys(l.customers.Events)
 		l.recent.grow(l.Items.Len())
 	}
 	for _, customer := range slices.Sorted(stale) {
 		l.countRecent(customer, 1)
 	}
-	l.changed = map[float64]bool{}
+	l.customers.Settled()
 }
 
 func (l *Log) countRecent(customer float64, sign int32) {
-	for b := range basketsIn(l.customers[customer]) {
+	for b := range basketsIn(l.customers.Events[customer]) {
 		l.recent.add(b, &l.calendar, sign)
 	}
 }
@@ -143,8 +137,8 @@ func basketsIn(lines []line) iter.Seq[basket] {
 // baskets yields all baskets with their customers, in a fixed order.
 func (l *Log) baskets(yield func(float64, basket) bool) {
 	l.settle()
-	for _, customer := range slices.Sorted(maps.Keys(l.customers)) {
-		for b := range basketsIn(l.customers[customer]) {
+	for _, customer := range slices.Sorted(maps.Keys(l.customers.Events)) {
+		for b := range basketsIn(l.customers.Events[customer]) {
 			if !yield(customer, b) {
 				return
 			}

@@ -54,7 +54,7 @@ type Query struct {
 }
 
 // Knows reports whether the log has rows of a customer.
-func (l *Log) Knows(customer float64) bool { return len(l.customers[customer]) > 0 }
+func (l *Log) Knows(customer float64) bool { return len(l.customers.Events[customer]) > 0 }
 
 // Recommend returns up to q.K items, best first, and their shares of the scores of all eligible
 // items.
@@ -62,7 +62,7 @@ func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
 	r.Log.settle()
 	s, w, local := &r.signals, r.weights, r.Local && !q.SharedOnly
 	s.recent = &r.Log.recent
-	s.setHistory(r.Log.customers[q.Customer], &r.Log.calendar)
+	s.setHistory(r.Log.customers.Events[q.Customer], &r.Log.calendar)
 	if len(q.With) > 0 {
 		w = Weights{Related: 1 - PopularShare, Local: PopularShare / 2, Shared: PopularShare / 2}
 		s.forItems(q.With)
