@@ -173,8 +173,8 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
 		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RecentPredictionBytes(),
 		RequestBytes: limits.RequestBytes(), Personal: n.personalAdjuster, Encode: n.encoders.EncodeRows,
-		TrainingSample: n.trainingSample,
-		Personalises:   func(m *model.Model) bool { return n.adapter.Allows(m) }})
+		TrainingSample: n.trainingSample, Histories: n.trainer.Examples.Histories,
+		Personalises: func(m *model.Model) bool { return n.adapter.Allows(m) }})
 	if err != nil {
 		return err
 	}

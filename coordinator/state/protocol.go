@@ -363,6 +363,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		Image      json.RawMessage
 		LabelDelay json.RawMessage
 		Baskets    json.RawMessage
+		History    json.RawMessage
 		Columns    []struct {
 			Kind            schemas.Kind
 			Of              string
@@ -373,6 +374,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			OneOf, Filled   json.RawMessage
 			Duration, Since json.RawMessage
 			Group, Inherit  json.RawMessage
+			Entity          json.RawMessage
 		}
 	}
 	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
@@ -381,7 +383,8 @@ func SchemaNeeds(schema []byte) uint32 {
 	}
 	version := max(protocol.RichInputs.NeededIf(s.Image != nil),
 		protocol.OrderExports.NeededIf(s.LabelDelay != nil),
-		protocol.Baskets.NeededIf(s.Baskets != nil))
+		protocol.Baskets.NeededIf(s.Baskets != nil),
+		protocol.HistoryFeatures.NeededIf(s.History != nil))
 	var inline, gathered bool
 	for _, c := range s.Columns {
 		rich := slices.Contains([]schemas.Kind{schemas.ID, schemas.Text, schemas.Sequence}, c.Kind)
@@ -394,6 +397,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			protocol.TimeZones.NeededIf(c.Zone != nil),
 			protocol.TextEncoders.NeededIf(c.Keep != nil || c.Encoder != nil),
 		)
+		version = max(version, protocol.HistoryFeatures.NeededIf(c.Entity != nil))
 		inline = inline || c.Kind == schemas.Sequence && c.Of == ""
 		gathered = gathered || c.Of == s.Label
 	}

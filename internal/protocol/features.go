@@ -213,6 +213,8 @@ const (
 	LossNearChance Feature = V5
 	// Baskets adds the basket recommender, and the schema keys baskets, quantity and cancelled.
 	Baskets Feature = V5
+	// HistoryFeatures adds the schema keys history, entity and fromHistory.
+	HistoryFeatures Feature = V5
 
 	// Evaluation
 	//

@@ -12,6 +12,8 @@ type (
 	Schema = schemas.Schema
 	// Column describes one column.
 	Column = schemas.Column
+	// History describes the inputs that a node computes from its earlier rows.
+	History = schemas.History
 	// Kind is the type of a column's values.
 	Kind = schemas.Kind
 	// Row is one example. It holds the values of all columns in schema order, with NaN for a

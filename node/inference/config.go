@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
+	"choir.example/node/internal/historycache"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -49,6 +50,8 @@ type Deps struct {
 	// customer's past items for recommender models. The limit is divided equally among all
 	// recommenders. 0 means all rows.
 	HistoryRows int
+	// Histories holds the indexes for history features. If it is nil, the server keeps its own.
+	Histories *historycache.Cache
 	// RememberedBytes is the memory limit of the cache of recent predictions. The cache lets a
 	// client send feedback with only a prediction's id. If the limit is 0, the cache holds up to
 	// 100,000 rows, or 128 MiB of images.

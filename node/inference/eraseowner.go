@@ -36,6 +36,9 @@ func (s *Server) Forget(erased *store.Owned, change func() error) error {
 		_ = h.read()
 		h.allowStale.Store(false)
 	}
+	for _, m := range s.models() {
+		m.historyFeatures.prepare()
+	}
 	if erased != nil {
 		s.recent.erasing.Lock()
 		defer s.recent.erasing.Unlock()

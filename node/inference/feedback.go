@@ -163,6 +163,7 @@ func (s *Server) addOutcomes(
 	if len(taken.After) > 0 {
 		for _, m := range models {
 			m.histories.applyStored(table, cmp.Or(taken.Schema, own), taken, before)
+			m.historyFeatures.prepare()
 		}
 	}
 	return taken, err

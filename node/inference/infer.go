@@ -217,6 +217,7 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	m.warnOfLabel(in, &warnings)
 	req.warnUnknownParameters(&warnings)
 	answer.warnings = warnings.String()
+	m.historyFeatures.clear(rows)
 	s.recent.add(&p)
 	if rows != nil {
 		m.unseen.add(p.at, n, &warnings)
@@ -282,6 +283,9 @@ func (r *release) features(
 	}
 	if space.ownedItems, err = r.histories.complete(rows, now, warnings); err != nil {
 		return nil, nil, 0, newRequestError(failedInputs, err)
+	}
+	for _, note := range r.historyFeatures.complete(rows, now) {
+		warnings.AddNote(note)
 	}
 	var cut int
 	if space.read, cut, err = r.encoded(rows); err != nil {

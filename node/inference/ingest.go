@@ -144,6 +144,7 @@ func (s *Server) addRows(
 	if got.To > got.From {
 		for _, m := range s.models() {
 			m.histories.applyStored(table, own, store.Taken{Before: got.Before, After: got.After}, got.From)
+			m.historyFeatures.prepare()
 		}
 	}
 	return got, err

@@ -121,7 +121,7 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 	if err != nil {
 		return a, err
 	}
-	cut := 0
+	notes, cut := m.historyFeatures.complete(rows, s.deps.Now()), 0
 	for i := 0; i < len(rows) && vectors.NeedsEncoder(m.model.Schema); i++ {
 		scorer.Pause()
 		n, err := m.putVectors(rows[i : i+1])
@@ -137,7 +137,7 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 		return a, err
 	}
 	a, err = scorer.Score(q, rows, owned)
-	a.Cut = cut
+	a.Cut, a.Notes = cut, append(a.Notes, notes...)
 	if errors.Is(err, predictor.ErrRequest) {
 		return a, newRequestError(failedOutputs, err)
 	} else if err != nil {

@@ -30,6 +30,7 @@ import (
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
+	"choir.example/node/internal/historycache"
 	"choir.example/privacy/audit"
 )
 
@@ -81,9 +82,10 @@ type release struct {
 	cost      batchCost
 	replies   Replies
 	// encode replaces the texts in rows with vectors. It is a copy of Deps.Encode, and may be nil.
-	encode      func(*schemas.Schema, []schemas.Row) (int, error)
-	histories   *histories
-	outputSpecs []task.Tensor // names, types and widths of the model's outputs, without data
+	encode          func(*schemas.Schema, []schemas.Row) (int, error)
+	histories       *histories
+	historyFeatures *historyFeatures
+	outputSpecs     []task.Tensor // names, types and widths of the model's outputs, without data
 	// counts the rows whose predicted probability reached the job's alert threshold
 	alerts prometheus.Counter
 	// unseen counts the unknown input values in requests. If the model's next release has the same
@@ -116,6 +118,9 @@ type ModelInUse struct {
 func New(cfg Config, deps Deps) (*Server, error) {
 	if err := cfg.checkKey(); err != nil {
 		return nil, err
+	}
+	if deps.Histories == nil {
+		deps.Histories = &historycache.Cache{}
 	}
 	s := &Server{deps: deps, recent: newRecentPredictions(),
 		skipped: map[string]uint64{}}
@@ -333,6 +338,7 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	// For a recommender, load the customers' past items. Do this as late as possible. If a row is
 	// stored between now and the moment when serving starts, all past items must be loaded again.
 	release.histories = s.newHistories(m)
+	release.historyFeatures = s.newHistoryFeatures(m.Schema)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := maps.Clone(s.models())

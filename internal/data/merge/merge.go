@@ -47,6 +47,9 @@ func Extend(base *schemas.Schema, sources ...Source) (*schemas.Schema, error) {
 		return nil, errors.Join(conflicts...)
 	}
 	fitHistories(&out)
+	if schemas.HasHistoryColumns(&out) { // their ranges follow those of other columns
+		out = *schemas.WithHistoryColumns(&out)
+	}
 	return &out, out.Validate()
 }
 

@@ -36,7 +36,7 @@ type files struct {
 func filesOf(s *Schema) *files {
 	f := &files{grow: s.Grow, foldWidth: s.FoldWidth, aliases: map[string][]string{}}
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Kind == Key && !c.Group {
+		if c := &s.Columns[i]; IsOnlyKey(c) {
 			f.ignore = append(f.ignore, c.Aliases...)
 		} else {
 			f.aliases[c.Name] = c.Aliases

@@ -96,7 +96,7 @@ func (c *Column) same(other *Column) bool {
 // files are read, how rows are split, or which values may be proposed.
 func essence(c Column) Column {
 	c.Categories, c.Aliases, c.Zone = nil, nil, ""
-	c.Group, c.Inherit, c.Shareable = false, false, false
+	c.Group, c.Entity, c.Inherit, c.Shareable = false, false, false, false
 	if c.Cancelled { // each shop may have its own words for a cancellation
 		c.OneOf, c.Filled = nil, false
 	}
@@ -175,7 +175,8 @@ func (s *Schema) After(older *Schema) *Schema {
 func SameInputs(a, b *Schema) bool {
 	own := func(s *Schema) *Schema {
 		s = s.WithoutKeys()
-		out := &Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Image: s.Image}
+		out := &Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Image: s.Image,
+			History: s.History}
 		for _, c := range s.Columns {
 			c.Zone, c.Inherit = "", false
 			if !c.isIdentifier() && !c.qualifiesPurchase() {

@@ -4,7 +4,7 @@ package schemas
 //
 //   - the range of an id column whose ids are listed or hashed
 //   - the kind and categories of a column that is derived from the time
-//   - the kind of a key, owner or group column
+//   - the kind of a key, owner, group or entity column
 //   - the kind and unit of a column with oneOf, filled, duration or since
 //   - the kind and range of a quantity or cancelled column
 //   - the pixel columns of an image
@@ -25,6 +25,7 @@ func (s *Schema) Complete() {
 		composeAll(c.OneOf)
 		c.complete()
 	}
+	s.completeHistory()
 	s.completeImage()
 }
 

@@ -28,13 +28,16 @@ const (
 // added to an existing schema.
 func (c *Column) isIdentifier() bool { return c.Kind == Key || c.Owner }
 
+// IsOnlyKey reports whether the column serves only to identify rows, so that a job's schema omits it.
+func IsOnlyKey(c *Column) bool { return c.Kind == Key && !c.Group && !c.Entity }
+
 // completeIdentity sets the default kind of a key or owner column that does not specify one.
 func (c *Column) completeIdentity() {
 	bare := (c.Kind == "" || c.Kind == ID) && c.Max == 0 && c.Categories == nil && c.Part == ""
 	switch {
 	case c.Owner && bare:
-		c.Kind, c.Hashed = ID, true
-	case c.Group && (bare || c.Kind == Key):
+		c.Kind, c.Hashed, c.Entity = ID, true, false // an owner can always be an entity
+	case (c.Group || c.Entity) && (bare || c.Kind == Key):
 		c.Kind, c.Hashed, c.Required = Key, false, false
 	// Do not mark a key column as required. New files must contain that column, but older rows and
 	// feedback rows may have no value for it.
@@ -50,7 +53,7 @@ func (c *Column) checkKeyColumn(label bool) error {
 	const alone = "remove all settings except name and key, so that the column is only a key and " +
 		"not a feature"
 	switch {
-	case c.Kind == Key && (!c.Key && !c.Group || c.Required):
+	case c.Kind == Key && (!c.Key && !c.Group && !c.Entity || c.Required):
 		return errors.New("a column of kind key must have key: true and must not set required")
 	case !c.Key:
 	case label && c.Kind != ID:
@@ -121,7 +124,8 @@ func (s *Schema) Keyed() bool {
 // WithoutKeys returns the form of the schema that jobs and models use. It differs from s as
 // follows:
 //
-//   - Columns of kind Key are moved to the Ignore list, except for the group column.
+//   - Columns of kind Key are moved to the Ignore list, except for group and entity columns.
+//   - The columns of the history features are appended.
 //   - The Key field of all other columns is cleared.
 //   - The Grow setting and the column aliases are moved to an unexported field, so the result can
 //     still read the table's files.
@@ -132,6 +136,7 @@ func (s *Schema) WithoutKeys() *Schema {
 		plain.files = filesOf(s)
 		s = plain
 	}
+	s = WithHistoryColumns(s)
 	if !s.Keyed() {
 		return s
 	}
@@ -139,7 +144,7 @@ func (s *Schema) WithoutKeys() *Schema {
 	out.Columns, out.Ignore = nil, slices.Clone(s.Ignore)
 	for _, c := range s.Columns {
 		switch c.Key = false; {
-		case c.Kind != Key || c.Group:
+		case !IsOnlyKey(&c):
 			out.Columns = append(out.Columns, c)
 		case !slices.Contains(out.Ignore, c.Name):
 			out.Ignore = append(out.Ignore, c.Name)

@@ -153,6 +153,10 @@ type Column struct {
 	// Shareable lets a node propose frequent new values of this list for a plain job's schema. It is
 	// not part of a job's schema.
 	Shareable bool `json:"shareable,omitempty"`
+	// Entity marks a column of kind Key that History.By may name. It stores a hash of the id.
+	Entity bool `json:"entity,omitempty"`
+	// FromHistory marks a feature that Schema.History adds to a job's schema. Tables do not store it.
+	FromHistory bool `json:"fromHistory,omitempty"`
 }
 
 // Schema describes the rows of one data set.
@@ -181,6 +185,8 @@ type Schema struct {
 	// TestSplit makes imports reserve some rows for choir node compare. No job reads those rows. It
 	// is not part of a job's schema.
 	TestSplit bool `json:"testSplit,omitempty"`
+	// History adds inputs that a node computes from its earlier rows. It may be nil.
+	History *History `json:"history,omitempty"`
 
 	view  view   // set by WithInputs
 	files *files // set by WithoutKeys
@@ -259,10 +265,13 @@ func (s *Schema) Validate() error {
 		s.checkBaskets()); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
+	if err := s.checkHistory(); err != nil {
+		return setting.At("history", fmt.Errorf("schema %s: history: %w", s.Name, err))
+	}
 	if err := s.checkImage(); err != nil {
 		return setting.At("image", fmt.Errorf("schema %s: %w", s.Name, err))
 	}
-	if n := s.Features(); n < 1 || n > MaxFeatures && s.Image == nil {
+	if n := WithHistoryColumns(s).Features(); n < 1 || n > MaxFeatures && s.Image == nil {
 		return fmt.Errorf("schema %s: %w", s.Name,
 			setting.Errorf("columns", ": the columns produce %d features; expected 1 to %d", n, MaxFeatures))
 	}
@@ -377,6 +386,8 @@ func (c *Column) checkFields() error {
 		{c.Zone != "", "zone", []Kind{Time}},
 		{c.OneOf != nil || c.Filled, "oneOf or filled", []Kind{Boolean}},
 		{c.Duration != "" || c.Since != "", "duration or since", []Kind{Numeric}},
+		{c.Entity, "entity", []Kind{Key}},
+		{c.FromHistory, "fromHistory", []Kind{Numeric}},
 		{c.Quantity, "quantity", []Kind{Numeric}},
 		{c.Cancelled, "cancelled", []Kind{Boolean}},
 		{c.Part == "" && (c.Of != "" || c.By != ""), "of or by", []Kind{Sequence}},

@@ -17,6 +17,7 @@ var schemaKeys = []string{
 	"owner", "open", "key", "shape", "aliases", "zone", "keep", "encoder", "digest", "dim",
 	"oneOf", "filled", "duration", "since", "group", "inherit", "labelDelay",
 	"baskets", "quantity", "cancelled", "shareable", "testSplit",
+	"history", "number", "horizon", "step", "entity", "fromHistory",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong

@@ -35,7 +35,7 @@ func Of(table *schemas.Schema) Settings {
 	s := Settings{Grow: table.Grow, FoldWidth: table.FoldWidth, TestSplit: table.TestSplit,
 		Aliases: map[string][]string{}}
 	for _, c := range table.Columns {
-		if c.Kind == schemas.Key && !c.Group {
+		if schemas.IsOnlyKey(&c) {
 			s.Omitted = append(s.Omitted, c)
 			continue
 		}
@@ -72,6 +72,7 @@ func Parse(b []byte) (s Settings, err error) {
 
 // Table returns the schema of a table that has these settings and the columns of a job's schema.
 func (s Settings) Table(job *schemas.Schema) (*schemas.Schema, error) {
+	job = schemas.WithoutHistoryColumns(job)
 	table := *job
 	table.Grow, table.FoldWidth, table.TestSplit = s.Grow, s.FoldWidth, s.TestSplit
 	table.Columns = slices.Concat(job.Columns, s.Omitted)

@@ -86,6 +86,9 @@ func (b Budget) SoftLimit() int64 { return b.Memory - nonGoMemory }
 // the current round. The last quarter is for model comparisons, which may run during a round.
 func (b Budget) forRows() int64 { return (b.Memory - programMemory) / 8 * 5 }
 
+// forHistories returns the maximum memory for the indexes of history features.
+func (b Budget) forHistories() int64 { return b.forRows() / 3 * 2 }
+
 // ForPersonalization returns the maximum memory for training a personal model.
 func (b Budget) ForPersonalization() int64 { return b.forModels() / 4 }
 

@@ -189,6 +189,9 @@ func (o *ownerReader) narrow(h, to uint64) uint64 {
 func (o *ownerReader) gathered() []schemas.Row {
 	all := o.w.rows
 	o.schema.Gather(all)
+	if o.history != nil && o.part == "" { // a private job's only entity is the user
+		o.history.FillAll(all)
+	}
 	kept := all[:0]
 	for i, row := range all {
 		if o.mine[i] {

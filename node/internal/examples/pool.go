@@ -7,6 +7,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/embedding"
+	"choir.example/node/internal/historycache"
 	"choir.example/node/store"
 )
 
@@ -16,6 +17,8 @@ import (
 type Pool struct {
 	// Backlog is the worker that encodes the texts that have no cached vector yet. It may be nil.
 	Backlog *embedding.Worker
+	// Histories holds the indexes for history features. The prediction server shares them.
+	Histories *historycache.Cache
 
 	budget Budget
 
@@ -58,7 +61,8 @@ type tableCache struct {
 // NewPool returns an empty pool.
 func NewPool(b Budget) *Pool {
 	return &Pool{budget: b, caches: map[*store.Store]*tableCache{}, served: map[string]int64{},
-		sem: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
+		sem: make(chan struct{}, 1), freed: make(chan struct{}, 1),
+		Histories: &historycache.Cache{MaxBytes: b.forHistories()}}
 }
 
 // Budget returns the pool's budget.

@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/eval/review"
 	"choir.example/model"
 	"choir.example/model/task"
+	"choir.example/node/internal/historycache"
 	"choir.example/node/store"
 )
 
@@ -37,8 +38,9 @@ type Reader struct {
 	second   conversion
 	values   int // number of values per row
 	gathers  bool
-	maturity *schemas.Maturity // of the table's schema; nil without a label delay
-	maxBytes int64             // memory limit for rows and examples
+	history  *historycache.Lookup // nil without history features
+	maturity *schemas.Maturity    // of the table's schema; nil without a label delay
+	maxBytes int64                // memory limit for rows and examples
 	cache    *tableCache
 	// shared is true if the pool keeps this reader's cache for later rounds.
 	shared  bool
@@ -120,6 +122,7 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	default:
 		other.terms, other.converted = schemas.NewTerms(own, schema), make(schemas.Row, other.values)
 	}
+	other.history = r.pool.Histories.Lookup(r.table, schema)
 	other.maturity = schemas.NewMaturity(r.snapshot.Schema())
 	return other, nil
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/node/store"
@@ -35,6 +36,7 @@ type rows struct {
 	// asTexts is true if text columns keep their text instead of being replaced with embedding
 	// vectors.
 	asTexts   bool
+	counting  bool  // true while rows are only counted
 	encodeErr error // first error from replacing texts with vectors
 }
 
@@ -135,6 +137,8 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, e
 // reads a block's rows only if the count cannot be derived from the block's metadata.
 func (r *Reader) count(f filter) (*rows, error) {
 	s := &rows{Reader: r, selection: selection{filter: f, counts: make([]int32, r.snapshot.Blocks())}}
+	s.counting = true
+	defer func() { s.counting = false }()
 	lossy := (r.isLossy() || r.second.isLossy()) && !f.raw
 	if f.part == store.Validation {
 		var err error
@@ -231,6 +235,12 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 		if s.days != nil {
 			s.days.split(row, &s.batch.Meta[i])
 		}
+		if mine && s.usesIndex() {
+			err := s.history.With(func(x *history.Index) { s.history.Fill(x, row) })
+			if err != nil {
+				return &ReadError{err}
+			}
+		}
 		if mine || others {
 			s.index = i
 			each(row, mine)
@@ -241,6 +251,10 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	}
 	return nil
 }
+
+// usesIndex reports whether read takes history features from the node's index. Private jobs do not,
+// because one user's rows can decide which labels of another are final, or fit in the index.
+func (s *rows) usesIndex() bool { return s.history != nil && !s.raw && !s.counting && s.part != "" }
 
 // hasOutcome reports whether the label of row i of the current block is final under the table's
 // label delay. A private job uses the row's time of arrival, because whether a row is waiting

@@ -54,7 +54,7 @@ func withColumns(own, offered *schemas.Schema) *schemas.Schema {
 		case k >= 0:
 			addSettings(&next.Columns[k], c)
 			at = k + 1
-		case c.Kind != schemas.Key || c.Key || c.Group:
+		case c.Key || !schemas.IsOnlyKey(&c):
 			c.Required = c.Required && c.Owner // stored rows have no value
 			next.Columns = slices.Insert(next.Columns, at, c)
 			next.Ignore = slices.DeleteFunc(next.Ignore,

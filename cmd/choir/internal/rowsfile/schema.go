@@ -64,6 +64,8 @@ func ColumnValues(c *schemas.Column) string {
 		plain := *c
 		plain.Inherit = false
 		return strings.TrimPrefix(ColumnValues(&plain)+"; inherited within the group", "; ")
+	case c.Entity && !c.Key && !c.Group:
+		return "text that identifies an entity with a history"
 	case c.Group && c.Kind == schemas.Key && !c.Key:
 		return "text that identifies the row's group"
 	case c.Group:

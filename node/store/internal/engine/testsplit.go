@@ -12,7 +12,7 @@ import (
 // A table with histories gets no test rows, because they would be inputs of its training rows.
 // Package basket reserves some of the newest baskets instead.
 func SharesFor(s *schemas.Schema) Shares {
-	if s == nil || !s.TestSplit || s.Gathers() {
+	if s == nil || !s.TestSplit || s.Gathers() || s.History != nil {
 		return DefaultShares()
 	}
 	return Shares{Train: 80, Validation: 10, Held: 10}

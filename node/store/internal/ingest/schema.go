@@ -68,7 +68,7 @@ type schemaChange struct {
 // would change. `importing` says whether an import is in progress. Call nextSchema from the
 // callback of HoldStaging, so that no import can start or end meanwhile.
 func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schemaChange, err error) {
-	given = table.WithoutDigests(given)
+	given = table.WithoutDigests(schemas.WithoutHistoryColumns(given))
 	st, record := im.table.State(), im.table.Declared()
 	held, schema, next := st.Schema, given, &schemaChange{}
 	switch {

@@ -11,6 +11,7 @@ import (
 // Misfit returns the reason why a table's schema (own) is incompatible with the schema of a job or
 // model. It returns "" if the schemas are compatible.
 func Misfit(own, job *schemas.Schema) string {
+	job = schemas.WithoutHistoryColumns(job)
 	switch lacking := cmp.Or(hashedWhereNeeded(own, job), ruleLacking(own, job)); {
 	case lacking != "":
 		return lacking

@@ -1,0 +1,162 @@
+package history
+
+import (
+	"math"
+	"time"
+
+	"choir.example/internal/data/schemas"
+)
+
+const (
+	day  = 24 * 60 * 60
+	week = 7 * day
+	// A series is regular only to a twelfth of a step, because days and months differ in length.
+	slotsPerStep = 12
+	seasons      = 4
+)
+
+// windows lists the lengths of the windows in steps.
+var windows = [...]int64{1, 7, 28}
+
+// timing says what is known when. All values are in seconds.
+type timing struct {
+	step int64
+	// An earlier row, and its label, are known once they are this much older than the predicted row.
+	rowAge, labelAge int64
+	season           int64 // 0 for events
+}
+
+func timingOf(s *schemas.Schema) timing {
+	t := timing{step: day, rowAge: 1}
+	if horizon, step := schemas.HorizonAndStep(s.History); horizon > 0 {
+		t.step, t.season = int64(step/time.Second), int64(Season(step)/time.Second)
+		t.rowAge = int64(horizon/time.Second) - t.step/slotsPerStep
+	}
+	// A forecast is made one horizon before its row, and the label delay counts back from then.
+	t.labelAge = max(int64(schemas.LabelDelay(s)/time.Second), 1)
+	if t.season > 0 {
+		t.labelAge = t.rowAge + int64(schemas.LabelDelay(s)/time.Second)
+	}
+	return t
+}
+
+// Season returns the period after which a series with the given step repeats: a week for hours and
+// days, 52 weeks for weeks, and a year for longer steps.
+func Season(step time.Duration) time.Duration {
+	switch {
+	case step < week*time.Second:
+		return week * time.Second
+	case step < 4*week*time.Second:
+		return 52 * week * time.Second
+	}
+	return max(365*day*time.Second, step)
+}
+
+// Recipe computes the history features of a job's rows. It is safe for concurrent use.
+type Recipe struct {
+	layout
+	timing
+	columns []schemas.Column // the features of all entities
+	first   int              // offset of the first feature in a row
+	width   int              // features per entity
+}
+
+// NewRecipe returns the recipe for a job's or model's schema, or nil if it has no history features.
+func NewRecipe(job *schemas.Schema) *Recipe {
+	if !schemas.HasHistoryColumns(job) {
+		return nil
+	}
+	r := &Recipe{layout: layoutOf(job, job), timing: timingOf(job)}
+	for _, c := range job.Columns {
+		if c.FromHistory {
+			r.columns = append(r.columns, c)
+		}
+	}
+	r.first, _ = job.Place(r.columns[0].Name)
+	r.width = len(r.columns) / len(r.entities)
+	return r
+}
+
+// Features returns the part of a row that holds its history features.
+func (r *Recipe) Features(row schemas.Row) []float64 { return row[r.first:][:len(r.columns)] }
+
+// Clear makes a row's history features missing.
+func (r *Recipe) Clear(row schemas.Row) {
+	for i := range r.columns {
+		row[r.first+i] = math.NaN()
+	}
+}
+
+// Fill sets the history features of a row. They are missing if the row has no time, and for an
+// entity without known earlier rows.
+func (r *Recipe) Fill(x *Index, row schemas.Row) {
+	r.Clear(row)
+	if at, ok := r.seconds(row); ok {
+		for k := range r.entities {
+			r.fill(x, row, k, at)
+		}
+	}
+}
+
+// FillAll sets the history features of one node's rows from those rows alone. Every label that is
+// not missing counts as final. It does nothing if r is nil.
+func (r *Recipe) FillAll(rows []schemas.Row) {
+	if r == nil {
+		return
+	}
+	x := NewIndex(r.schema)
+	for _, row := range rows {
+		x.Add(r.schema, row, true)
+	}
+	for _, row := range rows {
+		r.Fill(x, row)
+	}
+}
+
+// fill sets the features of entity number k, in the order of schemas.HistoryColumns. It reports
+// whether the entity has known earlier rows.
+func (r *Recipe) fill(x *Index, row schemas.Row, k int, at int64) bool {
+	id, ok := r.id(row, k)
+	p := x.entities[k].of(id)
+	seen, known := at-r.rowAge, at-r.labelAge
+	rows := p.rows(seen)
+	if !ok || rows == 0 {
+		return false
+	}
+	p.events = p.events[:rows]
+	f := r.Features(row)[k*r.width:][:0]
+	labels := p.until(known).labels
+	for _, steps := range windows {
+		f = append(f, labels.minus(p.until(known-steps*r.step).labels).mean())
+	}
+	f = append(f, labels.mean())
+	if r.season > 0 {
+		f = append(f, r.seasonalMean(p, at))
+	} else {
+		for _, steps := range windows {
+			f = append(f, float64(rows-p.rows(seen-steps*r.step)))
+		}
+		f = append(f, float64(rows), float64(at-int64(p.events[rows-1].time))/day)
+	}
+	if r.number >= 0 {
+		usual := p.first(rows).numbers.minus(p.until(seen - windows[len(windows)-1]*r.step).numbers)
+		f = append(f, float64(finite(row[r.number]))-usual.mean())
+	}
+	for i, value := range f {
+		c := &r.columns[k*r.width+i]
+		f[i] = min(max(value, c.Min), c.Max)
+	}
+	return true
+}
+
+// seasonalMean returns the mean label at the same step of the last seasons that are known.
+func (r *Recipe) seasonalMean(p past, at int64) float64 {
+	var all total
+	first := (r.labelAge + r.season - 1) / r.season
+	for k := first; k < first+seasons; k++ {
+		end := at - k*r.season + r.step/2
+		one := p.until(min(end, at-r.labelAge)).labels.minus(p.until(end - r.step).labels)
+		all = total{all.sum + one.sum, all.n + one.n}
+	}
+	return all.mean()
+}

@@ -1,0 +1,94 @@
+package history
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Complete is like Fill for the rows of a prediction request, and returns warnings for the client.
+// A row without a time is predicted for `now`. A row that brings any of an entity's features keeps
+// them.
+func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings []string) {
+	warn := func(text string) {
+		if text != "" && !slices.Contains(warnings, text) {
+			warnings = append(warnings, text)
+		}
+	}
+	latest := int64(-1) // the latest time that was looked up
+	for _, row := range rows {
+		at, dated := r.seconds(row)
+		if !dated {
+			at = now.Unix()
+		}
+		for k, entity := range r.schema.History.By {
+			if slices.ContainsFunc(r.Features(row)[k*r.width:][:r.width], isGiven) {
+				continue
+			}
+			latest = max(latest, at)
+			if !dated {
+				warn("history: a row has no time; used the current time")
+			}
+			if !r.fill(x, row, k, at) {
+				warn("history: no earlier rows are known for this " + entity + "; predicted without them")
+			}
+		}
+	}
+	if latest >= 0 {
+		warn(r.staleness(x, latest))
+	}
+	if x.from > 0 {
+		warn("history: the rows before " + date(x.from) + " do not fit in the node's memory; raise " +
+			"memory in its configuration")
+	}
+	return warnings
+}
+
+func isGiven(feature float64) bool { return !math.IsNaN(feature) }
+
+// staleness describes the rows or labels that the model expects for a row at the given time, but
+// that the node lacks. It returns "" if there are none.
+func (r *Recipe) staleness(x *Index, at int64) string {
+	if r.season > 0 {
+		if due := at - r.labelAge; r.lacks(x.labels, due) {
+			return fmt.Sprintf("stale history: the model forecasts %s ahead and needs %s up to %s; "+
+				"import the newest rows, or train a model with a longer horizon",
+				r.schema.History.Horizon, r.schema.Label, date(due))
+		}
+		return ""
+	}
+	// Events often arrive in a nightly export, so they may be a day late.
+	switch {
+	case r.lacks(x.rows, at-day):
+		return "stale history: the node has no rows since " + date(at-2*day) + " or earlier; import " +
+			"the newest rows"
+	case r.lacks(x.labels, at-r.labelAge-day):
+		return "stale history: the rows of " + date(at-r.labelAge-day) + " have no final label; " +
+			"import their outcomes, or run choir data complete"
+	}
+	return ""
+}
+
+// lacks reports whether the rows end before the step that ends at `due`. A pause that the node also
+// had a week earlier, as when a shop is closed on Sundays, does not count.
+func (r *Recipe) lacks(a activity, due int64) bool {
+	const maxPause = 7 * 24 // steps; it bounds the search in series with very short steps
+	span := min(week, maxPause*r.step)
+	if a.has(due-r.step, due+span) {
+		return false
+	}
+	for end := due; end > due-span; end -= r.step {
+		switch {
+		case a.has(end-r.step, end):
+			return false
+		case a.has(end-r.step-week, end-week):
+			return true
+		}
+	}
+	return true
+}
+
+func date(seconds int64) string { return time.Unix(seconds, 0).UTC().Format("2006-01-02 15:00 UTC") }

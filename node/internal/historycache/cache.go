@@ -1,0 +1,112 @@
+// Package historycache keeps the history indexes of a node's tables in memory. Rounds, evaluations
+// and predictions share them. An index follows its table block by block, is never written to disk,
+// and is discarded as soon as rows are erased or expire.
+package historycache
+
+import (
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"choir.example/internal/data/history"
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store"
+)
+
+// Cache holds one index for each table and list of entities. It is safe for concurrent use. The zero
+// value has no memory limit.
+type Cache struct {
+	// MaxBytes limits the memory of all indexes together, unless it is 0. An index that exceeds its
+	// share drops its oldest rows.
+	MaxBytes int64
+
+	mu      sync.Mutex // guards indexes, and follower.updated
+	indexes map[key]*follower
+}
+
+type key struct {
+	table    *store.Store
+	entities string
+}
+
+// maxIdle is how long an index may go without updates while others get them. It is then discarded,
+// because its job has probably ended or changed.
+const maxIdle = 48 * time.Hour
+
+// Lookup computes the history features of one job's rows from one table.
+type Lookup struct {
+	*history.Recipe
+	Table *store.Store // may be nil; no entity is then known
+
+	cache *Cache
+	job   *schemas.Schema
+	key   key
+}
+
+// Lookup returns nil if the job's schema has no history features.
+func (c *Cache) Lookup(table *store.Store, job *schemas.Schema) *Lookup {
+	if !schemas.HasHistoryColumns(job) {
+		return nil
+	}
+	// A table with a longer delay has its labels later, and training must not see them sooner.
+	if table != nil && table.Schema() != nil &&
+		schemas.LabelDelay(table.Schema()) > schemas.LabelDelay(job) {
+		job = new(*job)
+		job.LabelDelay = table.Schema().LabelDelay
+	}
+	h := job.History
+	return &Lookup{history.NewRecipe(job), table, c, job,
+		key{table, fmt.Sprintf("%q %q %q %q", h.By, h.Number, h.Step, job.Label)}}
+}
+
+// With passes the index of the table's current rows to `use`, which must not keep it.
+func (l *Lookup) With(use func(*history.Index)) error {
+	if l.Table == nil {
+		use(history.NewIndex(l.job))
+		return nil
+	}
+	f := l.cache.follower(l.key)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.update(l.job); err != nil {
+		return fmt.Errorf("read the history of table %s: %w", l.job.Name, err)
+	}
+	use(f.index)
+	return nil
+}
+
+func (c *Cache) follower(k key) *follower {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.indexes == nil {
+		c.indexes = map[key]*follower{}
+	}
+	if c.indexes[k] == nil {
+		c.indexes[k] = &follower{cache: c, table: k.table}
+	}
+	return c.indexes[k]
+}
+
+// share returns the memory that f may use: what the others leave, but at least an equal part. It
+// first discards idle indexes.
+func (c *Cache) share(f *follower, now time.Time) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f.updated = now
+	left, parts := c.MaxBytes, int64(1)
+	for _, other := range c.indexes {
+		switch {
+		case other == f:
+		case now.Sub(other.updated) > maxIdle && other.mu.TryLock():
+			other.discard()
+			other.mu.Unlock()
+		case other.bytes.Load() > 0:
+			left, parts = left-other.bytes.Load(), parts+1
+		}
+	}
+	if c.MaxBytes == 0 {
+		return math.MaxInt64
+	}
+	return max(left, c.MaxBytes/parts)
+}
