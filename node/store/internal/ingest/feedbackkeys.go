@@ -127,6 +127,9 @@ func (f *feedbackKeys) elsewhere(
 		case row[at] == label && f.report.Repeat(row, m, f.now):
 			return true, f.tx.Rewrite(&f.rows)
 		case row[at] == label:
+			if m.Waiting {
+				taken.Waiting++
+			}
 			return true, nil
 		case !replace && !f.report.Provisional(row, m):
 			return true, fmt.Errorf("%w: a stored row with the same key has a different outcome",
