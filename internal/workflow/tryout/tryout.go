@@ -104,6 +104,8 @@ type Result struct {
 	// Importance lists the columns that the best model relies on, most important first.
 	Importance []Importance `json:"importance,omitempty"`
 	Leak       *Leak        `json:"leak,omitempty"`
+	// Unsure is set only for a category label with at least 20 validation rows.
+	Unsure *Unsure `json:"unsure,omitempty"`
 	// OpenRows is the comparison with open rows. It precedes Run, so the caller sets it.
 	OpenRows *leakage.Report `json:"open_rows,omitempty"`
 	// Release is set only by CompareRelease.
@@ -213,6 +215,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 		return nil, errors.Join(failures...)
 	}
 	r.compare(f)
+	r.Unsure = r.BestModel.suggestUnsure(f.evaluated)
 	if hashed != nil {
 		return r, r.compareHashed(ctx, c, hashed)
 	}

@@ -86,6 +86,9 @@ func printResult(w io.Writer, r *tryout.Result) error {
 	if note := r.EncoderNote(); note != "" {
 		fmt.Fprintln(w, note)
 	}
+	if note := r.UnsureNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
 	for _, note := range r.Warnings() {
 		fmt.Fprintln(w, note)
 	}
