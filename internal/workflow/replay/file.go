@@ -76,6 +76,7 @@ func Read(s Source) (*File, error) {
 	if _, err := newScorer(s.Schema); err != nil {
 		return nil, err
 	}
+	s.Schema = schemas.WithoutHistoryColumns(s.Schema)
 	s.Time = cmp.Or(s.Time, timeColumn(s.Schema))
 	if s.Time == "" {
 		return nil, usererr.Usage(s.Name+" has no date column to order its rows by",
@@ -155,7 +156,9 @@ func (f *File) read() (rows []timedRow, dates bool, err error) {
 				"set --time to the schema's time column, or to a column of plain numbers or dates such as "+
 					"2026-03-14")
 		}
-		if by >= 0 {
+		if s.NodesBy == "" && f.table.entity != nil {
+			d.group = f.table.entityOf(r)
+		} else if by >= 0 {
 			d.group = r[by]
 		}
 		rows = append(rows, d)
@@ -252,6 +255,8 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 			len(groups), s.Nodes), "omit --nodes-by or --nodes")
 	case s.NodesBy != "":
 		n = cmp.Or(s.Nodes, len(groups))
+	case isForecast(s.Schema): // a series cannot be divided
+		n = min(n, len(groups))
 	case len(groups) < 2:
 		rng := rand.New(rand.NewPCG(s.Seed, 0))
 		column, nodeOf := f.table.groupColumn(), map[string]int{}

@@ -59,6 +59,9 @@ func (m *firstModel) predict(t *table, queries []query) ([]prediction, error) {
 				values[name] = q.Row[i]
 			}
 		}
+		for i, name := range t.features {
+			values[name] = q.feature(i)
+		}
 		if t.history != nil {
 			values[t.history.Name] = q.history(t)
 		}

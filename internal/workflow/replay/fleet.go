@@ -39,6 +39,13 @@ type Member struct {
 	version atomic.Uint64 // version of the release that the node serves
 
 	customers customers // purchase histories, for a recommender
+	features  *features
+}
+
+// queries builds the queries for rows that the node is about to receive, and remembers those rows.
+func (m *Member) queries(t *table, rows []Row) ([]query, error) {
+	queries := m.customers.queries(t, rows)
+	return queries, m.features.add(t, queries)
 }
 
 // Offline reports whether SetOffline has stopped the node.
@@ -53,7 +60,7 @@ func StartFleet(
 		encoders: c.Encoders, released: make(chan struct{}, 1)}
 	byName := map[string]*Member{}
 	for _, name := range names {
-		byName[name] = &Member{Name: name, customers: customers{}}
+		byName[name] = &Member{Name: name, customers: customers{}, features: newFeatures(schema)}
 		f.Members = append(f.Members, byName[name])
 	}
 	if f.dir, err = scratchDir(); err != nil {

@@ -13,6 +13,7 @@ import (
 // already know about them.
 type query struct {
 	Row
+	features []float64 // nil without history features
 	customer *customer // nil unless the label is an item
 	before   int       // number of the customer's purchases before this one
 	stored   int       // number of the customer's earlier purchases that the node has imported
@@ -54,7 +55,7 @@ func (all customers) queries(t *table, rows []Row) []query {
 		if _, known := stored[c]; !known {
 			stored[c] = len(c.items)
 		}
-		queries[i] = query{r, c, len(c.items), stored[c]}
+		queries[i] = query{Row: r, customer: c, before: len(c.items), stored: stored[c]}
 		if _, known := c.first[item]; !known {
 			c.first[item] = len(c.items)
 		}

@@ -15,16 +15,18 @@ import (
 
 // checkLabelDelay returns an error if the delay cannot be counted in the source's periods.
 func checkLabelDelay(s Source) error {
-	if s.Schema.LabelDelay == "" || strings.EqualFold(s.Time, timeColumn(s.Schema)) {
+	if s.Schema.LabelDelay == "" && s.Schema.History == nil ||
+		strings.EqualFold(s.Time, timeColumn(s.Schema)) {
 		return nil
 	}
-	return usererr.Usage(fmt.Sprintf("the label delay is counted from column %s, but --time is %s",
+	return usererr.Usage(fmt.Sprintf("the label delay or horizon is counted from column %s, but "+
+		"--time is %s",
 		timeColumn(s.Schema), s.Time), "omit --time")
 }
 
 // due returns the time at which the label of a row with the given time becomes known.
 func (f *File) due(time float64) float64 {
-	delay := schemas.LabelDelay(f.source.Schema)
+	delay := arrivalDelay(f.source.Schema)
 	if delay == 0 {
 		return time
 	}
@@ -33,7 +35,7 @@ func (f *File) due(time float64) float64 {
 
 // delayArrivals sets Batch.matured in every period. indexes[i] is the calendar index of period i.
 func (f *File) delayArrivals(rows []timedRow, nodes, indexes []int) {
-	if f.source.Schema.LabelDelay == "" {
+	if arrivalDelay(f.source.Schema) == 0 {
 		return
 	}
 	for i := range f.periods {
@@ -59,7 +61,7 @@ func (b Batch) arriving(node int) []Row {
 // file that holds them has no newer rows.
 func (f *Fleet) deliver(ctx context.Context, node int, b Batch) error {
 	err := f.Import(ctx, node, b.Name, b.arriving(node))
-	if err == nil && b.matured != nil {
+	if err == nil && f.table.schema.LabelDelay != "" {
 		_, err = f.Node(f.Members[node].Name).Store().Complete(ctx, f.Now())
 	}
 	return err

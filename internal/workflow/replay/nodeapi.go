@@ -198,6 +198,9 @@ func (t *table) inputs(queries []query) (all []inference.Tensor) {
 		}
 		add(name, func(q query) any { return q.value(i) })
 	}
+	for k, name := range t.features {
+		add(name, func(q query) any { return q.feature(k) })
+	}
 	if t.history != nil {
 		add(t.history.Name, func(q query) any { return q.history(t) })
 	}

@@ -63,9 +63,12 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 				return err
 			}
 			p.scorer.observe(p.table.labels(batch.arriving(node)))
-			if !p.scorer.baskets {
-				p.Members[node].customers.queries(p.table, rows)
-			} else if _, err := p.orders[node].add(p.table, rows); err != nil {
+			if p.scorer.baskets {
+				_, err = p.orders[node].add(p.table, rows)
+			} else {
+				_, err = p.Members[node].queries(p.table, rows)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -120,7 +123,10 @@ func (p *Player) score(
 			return nil, err
 		}
 	}
-	queries := p.Members[node].customers.queries(p.table, rows)
+	queries, err := p.Members[node].queries(p.table, rows)
+	if err != nil {
+		return nil, err
+	}
 	served, pending, err := p.predict(ctx, node, queries, p.first.repeats)
 	if err != nil || p.scorer.baskets { // its predictions for single rows only carry the feedback
 		return pending, err

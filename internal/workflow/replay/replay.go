@@ -48,14 +48,17 @@ func (c Config) trainsBaskets() bool { return jobspec.Declare(c.Job.Spec).Family
 
 // Run replays a whole file. It removes the nodes' directories before it returns.
 func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
-	if c.Feedback && f.source.Schema.LabelDelay != "" {
-		return nil, usererr.Usage("--feedback cannot be used with a label delay, because nodes keep "+
-			"their predictions for only a day", "omit --feedback")
+	if c.Feedback && arrivalDelay(f.source.Schema) > 0 {
+		return nil, usererr.Usage("--feedback cannot be used with a label delay or a horizon of "+
+			"several steps, because nodes keep their predictions for only a day", "omit --feedback")
 	}
 	if c.trainsBaskets() {
 		if f, err = f.byCustomer(); err != nil {
 			return nil, err
 		}
+	}
+	if len(f.nodes) == 1 { // a single series
+		c.Job.Spec.MinimumCohort = 1
 	}
 	p, err := NewPlayer(ctx, f.table.schema, f.nodes, c)
 	if err != nil {

@@ -94,6 +94,7 @@ type scorer struct {
 	counts      map[string]float64 // occurrences of each class or item
 	classes     []string           // the classes or items seen so far, the most frequent first
 	calibration bool               // also report the ratio of mean prediction to mean label
+	forecast    bool               // the baseline is the moving average of each series
 	baskets     bool               // the model is a basket recommender
 	repeats     bool               // the recommender may recommend items that a customer already has
 }
@@ -105,7 +106,8 @@ func newScorer(s *schemas.Schema) (*scorer, error) {
 			"column for it", s.Label),
 			"add a column of kind sequence, with of: "+s.Label+" and with by: set to the customer column")
 	}
-	own := &scorer{kind: kind, counts: map[string]float64{}}
+	own := &scorer{kind: kind, counts: map[string]float64{},
+		forecast: isForecast(s) && kind == schemas.Numeric}
 	if kind == schemas.Boolean {
 		own.positive = schemas.ToText(s.LabelColumn(), []float64{1})
 	}
@@ -167,6 +169,9 @@ func (s *scorer) baseline(q query) (a prediction) {
 		}
 	default:
 		a.values = []float64{s.sum / s.rows}
+		if s.forecast && !math.IsNaN(q.movingAverage()) {
+			a.values[0] = q.movingAverage()
+		}
 	}
 	return a
 }

@@ -16,6 +16,9 @@ type table struct {
 	history *schemas.Column
 	// index of the customer id in `columns`; used only for recommenders
 	owner int
+
+	features []string // names of the history features
+	entity   []int    // indexes in `columns` that identify the first entity with a history
 }
 
 // Row holds one string for each column of a table, in canonical form. A missing value is "".
@@ -43,6 +46,14 @@ func newTable(s *schemas.Schema) *table {
 		}
 		if c.Of == "" {
 			t.columns = append(t.columns, c.Name)
+		}
+	}
+	if s.History != nil {
+		for _, c := range schemas.WithHistoryColumns(s).Columns[len(s.Columns):] {
+			t.features = append(t.features, c.Name)
+		}
+		for _, name := range schemas.EntityColumns(s, s.History.By[0]) {
+			t.entity = append(t.entity, slices.Index(t.columns, name))
 		}
 	}
 	return t
