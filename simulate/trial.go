@@ -201,6 +201,10 @@ func (t *trial) setUpSampler() (err error) {
 	return nil
 }
 
+// historyNote applies if the nodes are not the owners for which the history features were computed.
+const historyNote = "the history features follow data.by, not this partition, so real nodes " +
+	"would compute other values; use a natural partition with one node for each value of data.by"
+
 // partitionData partitions the examples among the nodes.
 func (t *trial) partitionData() (err error) {
 	t.cfg.Stage("partitioning examples")
@@ -214,6 +218,10 @@ func (t *trial) partitionData() (err error) {
 	t.partitioner = p
 	if t.parts, err = partition.Divide(p, examples, settings.Nodes, t.cfg.Seed); err != nil {
 		return err
+	}
+	if s := t.data.Schema; s != nil && s.History != nil && t.exp.Data.By != "" &&
+		(!t.partitionedByOwner() || len(t.parts) != partition.Column{}.Nodes(examples)) {
+		t.result.Notes = append(t.result.Notes, historyNote)
 	}
 	t.nodeIndex = map[string]int{}
 	for i := range t.parts {

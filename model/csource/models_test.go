@@ -81,7 +81,10 @@ func rowsOf(s *schemas.Schema, rng *rand.Rand) (rows []schemas.Row) {
 			c := &s.Columns[i]
 			row = append(row, draw(c, rng))
 			if !c.Required && c.Name != s.Label && rng.IntN(8) == 0 {
-				row[i] = math.NaN()
+				row[len(row)-1] = math.NaN()
+			}
+			if c.Kind == schemas.Key { // its hash takes two values
+				row = append(row, row[len(row)-1])
 			}
 		}
 		rows = append(rows, row)
@@ -210,6 +213,8 @@ func models(t *testing.T) map[string]*model.Model {
 		"trees_window":  newModel(plain(number), schemas.InputsBins, withWindow(boosted)),
 		"trees_none":    newModel(plain(number), schemas.InputsBins, model.Architecture{Name: "trees"}),
 		"hostile":       hostileModel(hostileNames),
+		"history":       newModel(historySchema(), schemas.InputsPiecewise, perceptron),
+		"history_trees": newModel(historySchema(), schemas.InputsBins, boosted),
 	}
 	all["standard"].Alert, all["piecewise"].Unsure = .5, .42
 	all["refusing"].Unseen = model.UnseenRefuse

@@ -5,8 +5,8 @@
 //	answer, err := release.Predict(map[string]any{"pages": 14, "city": "Ulm"}, predict.Options{})
 //
 // The package needs no network or file system, and compiles to WebAssembly. It has no access to a
-// node's private data, so the caller must pass the history to a recommender, and the output "reply"
-// is not available.
+// node's private data, so the caller must pass any history features and a recommender's history,
+// and the output "reply" is not available.
 package predict
 
 import (
@@ -118,6 +118,9 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
+	if schemas.HasHistoryColumns(r.model.Schema) && !r.namesHistoryFeature(values) {
+		warnings.AddNote(predictor.NoHistory)
+	}
 	for i := range r.texts {
 		r.texts[i].encode(rows[0], &warnings)
 	}
@@ -141,6 +144,14 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 		}
 	}
 	return Answer{Outputs: outputs, Warnings: warnings.Lines()}, nil
+}
+
+// namesHistoryFeature also counts a feature that is given as missing, as it is for a new customer.
+func (r *Release) namesHistoryFeature(values map[string]any) bool {
+	return slices.ContainsFunc(r.model.Schema.Columns, func(c schemas.Column) bool {
+		_, named := values[c.Name]
+		return named && c.FromHistory
+	})
 }
 
 // read converts input values, keyed by column name, to one row of the model's schema. It processes

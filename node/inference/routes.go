@@ -195,7 +195,7 @@ var datatypes = map[schemas.Kind]string{
 }
 
 // inputs describes the model's inputs for its metadata, with one input for each column except the
-// label. A client may send all of the listed inputs in one request.
+// label and the history features. A client may send all of the listed inputs in one request.
 //
 // A time input is normally declared as a number of Unix seconds. If the model uses components of
 // the time, such as the hour, it needs the time zone too. The input is then declared as a string
@@ -205,7 +205,7 @@ func (m *release) inputs() (inputs []Tensor) {
 	zoned := slices.ContainsFunc(columns,
 		func(c schemas.Column) bool { return c.Part != "" || c.Since != "" })
 	for _, c := range columns {
-		if c.Name == m.model.Schema.Label {
+		if c.Name == m.model.Schema.Label || c.FromHistory {
 			continue
 		}
 		in := Tensor{Name: c.Name, Datatype: datatypes[c.Kind], Shape: []int{-1}}
@@ -226,20 +226,28 @@ func (m *release) inputs() (inputs []Tensor) {
 //   - "required": the required inputs
 //   - "labels": the class names, in the order of the probabilities
 //   - "identity": the table's key and owner columns, which a request may add
+//   - "computed": the history features, which the node looks up unless a request adds them
 //   - "ignored": the inputs that have no effect
 //   - "time": the input that also accepts dates
 //   - "item", "history": a recommender's label, and the input that lists items
 //   - "image": the input that accepts PNG or JPEG files, which are resized to "image_shape"
 //   - "features": the datatype and shape of the tensor that can replace all inputs
 func (s *Server) properties(m *release) map[string]string {
-	required := []string{}
+	required, computed := []string{}, []string{}
 	for _, c := range m.model.Schema.Columns {
 		if c.Required && c.Feature() && c.Name != m.model.Schema.Label {
 			required = append(required, c.Name)
 		}
+		if c.FromHistory {
+			computed = append(computed, c.Name)
+		}
 	}
 	names, _ := json.Marshal(required) // marshalling a slice of strings cannot fail
 	p := map[string]string{"digest": m.digest, "variant": m.model.Variant, "required": string(names)}
+	if len(computed) > 0 {
+		names, _ = json.Marshal(computed)
+		p["computed"] = string(names)
+	}
 	if labels := m.labels(); labels != nil {
 		names, _ = json.Marshal(labels)
 		p["labels"] = string(names)

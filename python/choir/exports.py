@@ -11,6 +11,7 @@ import json
 import math
 import numbers
 import re
+import warnings
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -41,6 +42,9 @@ def feed(session: Any, rows: Any) -> dict[str, Any]:
     strange = {name for row in rows for name in row} - columns.keys() - set(schema.get("ignore", []))
     if strange:
         raise ValueError(f"the model has no column {', '.join(sorted(map(str, strange)))}")
+    history = [name for name, column in columns.items() if column.get("fromHistory")]
+    if history and rows and not any(name in row for row in rows for name in history):
+        warnings.warn(f"no history features were given; pass {', '.join(history)}, or use a node", stacklevel=2)
     flags = _false_if_missing(schema, base64.b64decode(model.get("statistics", "")))
     flags += [name for name, column in columns.items() if column.get("filled")]
     rows = [{**row, **{name: False for name in flags if _missing(row.get(name))}} for row in rows]

@@ -24,7 +24,10 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, setting.At("schema", err)
 	}
-	own := rowReader{schema: schema}
+	if !schemas.HasHistoryColumns(schema) {
+		schema = schemas.WithHistoryColumns(schema)
+	}
+	own := rowReader{schema: schema, by: s.By}
 	if own.format, own.how, err = s.Read.How(); err != nil {
 		return nil, setting.In("read", err)
 	}
@@ -63,9 +66,13 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	return d, nil
 }
 
-// readMature is like read, but leaves out the rows whose label is not final.
+// readMature is like read, but adds history features and leaves out the rows whose label is not
+// final.
 func (o *rowReader) readMature(l *Loader, key, path string) ([]schemas.Row, []int, error) {
 	rows, lines, err := o.read(l, key, path)
+	if err == nil && o.schema.History != nil {
+		err = o.fillHistory(l, key, path, rows, lines)
+	}
 	if err != nil || o.schema.LabelDelay == "" {
 		return rows, lines, err
 	}
@@ -81,10 +88,35 @@ func (o *rowReader) readMature(l *Loader, key, path string) ([]schemas.Row, []in
 	if warning != nil && l.Doubtful != nil {
 		l.Doubtful(path, validate.Skipped{Warnings: warning})
 	}
+	unlabelled := datasets.Unlabelled(o.schema)
+	kept = slices.DeleteFunc(kept, func(i int) bool { return unlabelled(rows[i]) })
 	for to, from := range kept {
 		rows[to], lines[to] = rows[from], lines[from]
 	}
 	return rows[:len(kept)], lines[:len(kept)], nil
+}
+
+// fillHistory computes the history features of a file, with one node for each owner.
+func (o *rowReader) fillHistory(
+	l *Loader, key, path string, rows []schemas.Row, lines []int,
+) error {
+	var nodes []string
+	raw := datasets.LackHistory(o.schema, rows)
+	if o.by != "" {
+		owners, names, err := o.owners(path, o.by, lines, nil)
+		if err != nil && raw {
+			return err
+		}
+		for _, owner := range owners {
+			nodes = append(nodes, names[owner])
+		}
+	} else if raw && key == "path" && l.Doubtful != nil {
+		l.Doubtful(path, validate.Skipped{Warnings: []string{path + ": the history features use all " +
+			"rows, but a real node has only its own; in an experiment, set data.by to the column that " +
+			"names each row's node"}})
+	}
+	_, err := o.history.Fill(o.schema, path, rows, nodes)
+	return setting.At(key, err)
 }
 
 // encode replaces texts with embedding vectors in the columns that have an encoder.
@@ -102,15 +134,17 @@ func (l *Loader) encode(s *schemas.Schema, rows []schemas.Row) error {
 
 // rowReader reads files in the format that the settings describe.
 type rowReader struct {
-	schema *schemas.Schema
-	format data.Format
-	how    readers.CSV
+	schema  *schemas.Schema
+	format  data.Format
+	how     readers.CSV
+	by      string // see DataSettings.By
+	history datasets.FileHistory
 }
 
 // withFile opens the file or image directory at path and calls `read` with it. `key` is the name of
 // the setting that error messages refer to.
 func (o *rowReader) withFile(key, path string, read func(io.Reader, readers.CSV) error) error {
-	how := o.how
+	how := readers.ForHistory(o.how, o.schema)
 	f, err := how.Open(path, o.schema)
 	if err != nil {
 		return setting.In(key, err)

@@ -3,6 +3,7 @@ package readers
 import (
 	"fmt"
 	"io"
+	"math"
 	"strings"
 
 	"choir.example/internal/data/growth"
@@ -27,7 +28,9 @@ func (f Format) readForJob(
 		confined := make(schemas.Row, len(row))
 		// Skip the row if its label or a required value is not in the job's schema. Unlabelled
 		// input is never skipped, because prediction needs an output for every row.
-		if !terms.Into(confined, row) && !p.Unlabelled {
+		// Nor is a row that waits for its label, because it is an event of the history.
+		waiting := job.History != nil && math.IsNaN(row[job.LabelPlace()])
+		if !terms.Into(confined, row) && !p.Unlabelled && !waiting {
 			left++
 			return nil
 		}

@@ -66,9 +66,13 @@ func DistilsOnPublic(spec *choirv1.JobSpec) bool {
 
 // SynthesisesRows reports whether the coordinators can generate synthetic rows for a student. They
 // can generate numbers, categories and ids, but not texts or images.
+//
+// Synthetic rows ignore how closely history features follow each other. A student may train on them
+// only if its gate uses real rows, because the gate could not notice the harm otherwise.
 func SynthesisesRows(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
-	return err != nil || schema == nil || compress.Synthesises(schema)
+	return err != nil || schema == nil || compress.Synthesises(schema) &&
+		(schema.History == nil || !Declare(spec).Synthetic)
 }
 
 // SamplesFeatures reports whether the coordinators can generate random inputs for the job's model.

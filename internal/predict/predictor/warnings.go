@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+// NoHistory is the warning for inputs to a model file that include none of its history features.
+const NoHistory = "history: a model file has no earlier rows, and no history features were " +
+	"given; predicted without them; pass them as inputs, or predict with a node"
+
 // Warnings collects warnings about input values that are not in the model's schema. For each column
 // it keeps the first warning and a count. It also collects notes about the request as a whole.
 type Warnings struct {

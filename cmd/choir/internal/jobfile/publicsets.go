@@ -88,10 +88,14 @@ func readSet(
 	if err != nil {
 		return nil, err
 	}
+	how = readers.ForHistory(how, schema)
 	how.Own = true
 	plain := &byteLimitWriter{remaining: maxCompressionRatio * limit, errFull: tooLargeError(path,
 		int64(limit))}
 	rows, _, err := format.Plain(bytes.NewReader(set), path, schema, how, plain)
+	if err == nil && schemas.HasHistoryColumns(schema) {
+		err = fillHistory(&plain.text, path, schema, how.Unlabelled)
+	}
 	switch {
 	case err == nil && rows == 0:
 		return nil, fmt.Errorf("%s has no rows", path)

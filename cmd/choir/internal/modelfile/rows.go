@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/internal/usererr"
@@ -47,6 +48,7 @@ func (s Source) read(
 		return all, usererr.FileError("data", err)
 	}
 	defer f.Close()
+	how = readers.ForHistory(how, schema)
 	how.Unlabelled = unlabelled
 	skipped, err := format.Read(f, path, schema, how, func(line int, row schemas.Row) error {
 		all.rows, all.lines = append(all.rows, row), append(all.lines, line)
@@ -64,7 +66,30 @@ func (s Source) read(
 		err = fmt.Errorf("%s has no rows", path)
 	}
 	rowsfile.PrintSkipped(t, skipped)
-	return all, err
+	if err != nil {
+		return all, err
+	}
+	waiting, err := new(datasets.FileHistory).Fill(schema, path, all.rows, nil)
+	if err != nil || unlabelled {
+		return all, err
+	}
+	if s.Answers != "" { // every labelled row has a prediction to compare
+		waiting = datasets.Unlabelled(schema)
+	}
+	return all.without(waiting, path)
+}
+
+// without returns the table without the rows that wait for their label.
+func (t table) without(waiting func(schemas.Row) bool, path string) (kept table, _ error) {
+	for i, row := range t.rows {
+		if !waiting(row) {
+			kept.rows, kept.lines = append(kept.rows, row), append(kept.lines, t.lines[i])
+		}
+	}
+	if kept.rows == nil {
+		return kept, fmt.Errorf("%s has no labelled rows", path)
+	}
+	return kept, nil
 }
 
 // RowsInFileOrder reads the rows of a data file, with optional labels, and returns them in file

@@ -136,7 +136,7 @@ func (c *Config) SetImageDir(dir fs.FS) { c.images = dir }
 
 // KeepWaiting returns options that deliver the rows without a label, if the schema has a label
 // delay. Skipped.NoOutcome counts them, and their label is NaN. Unlike Config.Unlabelled, the
-// options still require the label column.
+// options still require the label column. The file may lack all history features.
 func KeepWaiting(c Config) Config {
 	c.keepWaiting = true
 	return c

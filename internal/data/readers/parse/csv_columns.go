@@ -101,6 +101,12 @@ func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []
 	}
 	found := slices.Contains(has, true)
 	has[f.label] = has[f.label] || config.Unlabelled
+	if config.keepWaiting { // only such a caller sees all the rows that history features need
+		lacks = historyToCompute(s, has)
+	}
+	for _, k := range lacks {
+		has[k] = true
+	}
 	absent := schemas.AbsentColumns(s, has)
 	needed := slices.IndexFunc(absent,
 		func(k int) bool { return !schemas.IsOptional(s, &s.Columns[k]) })

@@ -65,6 +65,7 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 		col.Required = col.Required && col.Feature()
 		needed := col.Feature() || col.Kind == schemas.Time && (readsTime(&s) ||
 			sc.history >= 0) || sc.history >= 0 && col.Name == s.Columns[sc.history].By
+		needed = needed || NamesEntity(&s, col.Name) || col.Kind == schemas.Time && s.History != nil
 		sc.unread[k] = !needed || col.Name == s.Label
 		if s.Grow && schemas.Folds(&s, col) {
 			sc.words[k] = foldedIndex(&s, col.Categories)
@@ -170,13 +171,16 @@ func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x fl
 }
 
 // inputs returns the number of input columns that a file should have, and the indexes of the input
-// columns that the file lacks.
+// columns that the file lacks. A file needs either the history features, or the entities and the
+// time from which a node computes them.
 func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent []int) {
+	raw := historyToCompute(s, has) != nil
 	for k := range s.Columns {
 		c, found := &s.Columns[k], has[k]
 		switch {
 		case sc.unread[k], c.Part != "", k == sc.history,
-			c.Kind == schemas.Time && !readsTime(s):
+			raw && c.FromHistory, !raw && NamesEntity(s, c.Name),
+			!raw && c.Kind == schemas.Time && !readsTime(s):
 			continue
 		case sc.history >= 0 && c.Name == s.Columns[sc.history].By:
 			found = found || has[sc.history] && !c.Required

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
@@ -116,6 +117,7 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintln(t.Err, "note: this file only scores the items that go with given items; the "+
 			"release's metrics are for next baskets, which need a node's purchases")
 	}
+	noteHistoryInputs(t, m.Schema)
 	done := exportResult{c.To, c.Name, version, m.Variant, len(out), c.Format}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, done)
@@ -127,6 +129,20 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err = fmt.Fprintf(t.Out, "%s: %s%s, %s, %d bytes\n", done.File, done.Model, release,
 		done.Variant, done.Bytes)
 	return err
+}
+
+// noteHistoryInputs lists the history features, which an exported model cannot look up.
+func noteHistoryInputs(t *cli.Terminal, s *schemas.Schema) {
+	if !schemas.HasHistoryColumns(s) {
+		return
+	}
+	fmt.Fprint(t.Err, "note: only a node computes history features; pass this file the inputs")
+	for _, c := range s.Columns {
+		if c.FromHistory {
+			fmt.Fprint(t.Err, " ", c.Name)
+		}
+	}
+	fmt.Fprintln(t.Err)
 }
 
 // encode returns the model in the chosen format.

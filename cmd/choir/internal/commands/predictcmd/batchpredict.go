@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,11 +19,13 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/predictionfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/eval/skew"
+	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
@@ -84,6 +87,10 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	if err != nil {
 		return interruptedError(ctx, err)
 	}
+	if c.anyShop && s.Schema.History != nil {
+		fmt.Fprintln(t.Err, "warning: all rows get the history of one shop's node; score each shop's "+
+			"rows separately with --node NAME")
+	}
 	in := newBatcher(t, path, s)
 	how.Bad, how.Unlabelled, how.Earlier = in, true, rememberedDialect(s.Dialect)
 	file, size, err := openRows(ctx, path, &how, s.Schema)
@@ -92,7 +99,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	}
 	defer file.Close()
 	out := &predictionWriter{w: t.Out, scorer: s, asJSON: c.JSON(), buffering: size > 0,
-		sampler: skew.NewSampler(s.Schema)}
+		sampler: skew.NewSampler(s.Schema), lacksHistory: c.isModelFile()}
 	var skipped validate.Skipped
 	g, both := errgroup.WithContext(ctx)
 	stop := context.AfterFunc(both, func() { file.Close() }) // interrupts a blocked read from a pipe
@@ -254,7 +261,9 @@ type predictionWriter struct {
 	writtenRows    int                 // number of rows already written
 	started        bool                // whether any bytes were written
 	unknownOwners  int
-	truncatedTexts int // texts that an encoder truncated
+	truncatedTexts int      // texts that an encoder truncated
+	notes          []string // warnings of all batches
+	lacksHistory   bool     // true while a model file has received none of its history features
 }
 
 // maxBufferedBytes is the amount of output that is buffered before the first write. Some errors are
@@ -276,6 +285,8 @@ func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) e
 		o.last, o.predictions = batch{layout: b.layout}, a
 		o.pendingRows, o.unknownOwners = o.pendingRows+len(b.rows), o.unknownOwners+a.Strangers
 		o.truncatedTexts += a.Cut
+		o.notes = mergeNotes(o.notes, a.Notes)
+		o.lacksHistory = o.lacksHistory && datasets.LackHistory(o.scorer.Schema, b.values)
 		if o.buffering && !o.started && len(o.pending) < maxBufferedBytes {
 			continue
 		}
@@ -284,6 +295,23 @@ func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) e
 		}
 	}
 	return nil
+}
+
+var dateInNote = regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d`)
+
+// mergeNotes adds a batch's new warnings. Of those that differ only in a date, it keeps the latest.
+func mergeNotes(all, batch []string) []string {
+	for _, note := range batch {
+		at := slices.IndexFunc(all, func(old string) bool {
+			return dateInNote.ReplaceAllString(old, "") == dateInNote.ReplaceAllString(note, "")
+		})
+		if at < 0 {
+			all = append(all, note)
+		} else {
+			all[at] = max(all[at], note)
+		}
+	}
+	return all
 }
 
 // errWrite is wrapped by errors from writing the output.
@@ -323,7 +351,10 @@ func (o *predictionWriter) writeAbortRow(err error) error {
 }
 
 func (o *predictionWriter) warn(t *cli.Terminal) {
-	for _, note := range o.predictions.Notes {
+	if o.lacksHistory {
+		fmt.Fprintf(t.Err, "warning: %s\n", predictor.NoHistory)
+	}
+	for _, note := range o.notes {
 		fmt.Fprintf(t.Err, "warning: %s\n", note)
 	}
 	encoderloader.WarnTruncated(t, o.truncatedTexts)

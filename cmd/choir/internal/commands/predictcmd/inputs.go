@@ -52,6 +52,7 @@ func (s *predictionClient) inputs(
 			Ignored, Time           string
 			Item, History           string
 			ImageShape              string `json:"image_shape"`
+			Computed                string
 		}
 	}
 	err = s.call(ctx, http.MethodGet, path, nil, &meta)
@@ -82,6 +83,13 @@ func (s *predictionClient) inputs(
 	}
 	for _, name := range further {
 		columns = append(columns, tensorView{Name: name, Datatype: "BYTES"})
+	}
+	var computed []string
+	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Computed, "[]")), &computed); err != nil {
+		return a, fmt.Errorf("decode the model's history features: %w", err)
+	}
+	for _, name := range computed {
+		columns = append(columns, tensorView{Name: name, Datatype: "FP64"})
 	}
 	if name := meta.Properties.Image; name != "" {
 		columns = append(columns, tensorView{Name: name, Datatype: "BYTES"})

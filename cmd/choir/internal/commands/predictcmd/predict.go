@@ -45,7 +45,8 @@ type Command struct {
 	rowsfile.Flags
 
 	// node is the client for the node's prediction server. It is reused from one batch to the next.
-	node *predictionClient
+	node    *predictionClient
+	anyShop bool // true if the data file may contain the rows of several nodes
 }
 
 // Help returns the detailed text for --help.
@@ -179,8 +180,8 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	if c.isModelFile() || c.URL != "" {
 		return nil
 	}
-	if c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, isRowsFile) &&
-		!c.Shared {
+	c.anyShop = c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, isRowsFile)
+	if c.anyShop && !c.Shared {
 		// Use the federated model. The file may contain rows from all shops, and one shop's
 		// personal model must not be used for another shop's rows.
 		c.Shared = true

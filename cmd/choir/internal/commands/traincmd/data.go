@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
@@ -87,6 +88,7 @@ func (c *Command) load(
 type rowReader struct {
 	flags    *Command
 	encoders encoderloader.Files
+	history  datasets.FileHistory
 	skipped  []validate.Skipped // one entry per file
 	bad      *rowsfile.BadRows  // nil unless --bad-rows is set
 }
@@ -137,6 +139,7 @@ func (r *rowReader) readFile(path string, schema *schemas.Schema) (rows []schema
 	if r.bad != nil {
 		how.Bad = r.bad.Of(path)
 	}
+	how = readers.ForHistory(how, schema)
 	skipped, err := format.Read(f, path, schema, how, func(_ int, row schemas.Row) error {
 		rows = append(rows, row)
 		return nil
@@ -144,8 +147,12 @@ func (r *rowReader) readFile(path string, schema *schemas.Schema) (rows []schema
 	if err != nil {
 		return nil, err
 	}
+	waiting, err := r.history.Fill(schema, path, rows, nil)
+	if err != nil {
+		return nil, err
+	}
 	rows, warning, err := datasets.Mature(schema, path, rows, datasets.RowTime(schema))
 	skipped.Warnings = append(skipped.Warnings, warning...)
 	r.skipped = append(r.skipped, skipped)
-	return rows, err
+	return slices.DeleteFunc(rows, waiting), err
 }

@@ -1,0 +1,29 @@
+package parse
+
+import (
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// historyToCompute returns the indexes of all history features if a file has none of them, and nil
+// otherwise. has[k] is true if the file has column k.
+func historyToCompute(s *schemas.Schema, has []bool) (features []int) {
+	for k := 0; s.History != nil && k < len(s.Columns); k++ {
+		switch {
+		case !s.Columns[k].FromHistory:
+		case has[k]:
+			return nil
+		default:
+			features = append(features, k)
+		}
+	}
+	return features
+}
+
+// NamesEntity reports whether a column identifies an entity of the schema's history.
+func NamesEntity(s *schemas.Schema, column string) bool {
+	return s.History != nil && slices.ContainsFunc(s.History.By, func(entity string) bool {
+		return slices.Contains(schemas.EntityColumns(s, entity), column)
+	})
+}

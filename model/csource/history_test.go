@@ -1,0 +1,43 @@
+package csource
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/testutil/tier"
+	"choir.example/model"
+)
+
+func historySchema() *schemas.Schema {
+	s := schemaOf(boolean, []schemas.Column{{Name: "till", Kind: schemas.Key, Entity: true},
+		{Name: "at", Kind: schemas.Time}})
+	s.LabelDelay, s.History = "7d", &schemas.History{By: []string{"till"}}
+	return s.WithoutKeys()
+}
+
+func TestPythonWarnsOfAbsentHistory(t *testing.T) {
+	tier.Python.Require(t)
+	m := newModel(historySchema(), schemas.InputsStandard, perceptron)
+	path := filepath.Join(t.TempDir(), "model.onnx")
+	if err := os.WriteFile(path, must(m.ONNXWith(model.ONNXOptions{})), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var got []int
+	runPython(t, "numpy,onnxruntime", `
+import json, sys, warnings, onnxruntime
+from choir.exports import feed
+session = onnxruntime.InferenceSession(json.load(sys.stdin))
+def count(row):
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        feed(session, [row, row])
+    return len(caught)
+print([count({"till": "a"}), count({"till": "a", "till_mean_7": None})])
+`, path, &got)
+	if !slices.Equal(got, []int{1, 0}) {
+		t.Errorf("got %v warnings without and with a feature, want 1 and 0", got)
+	}
+}
