@@ -106,7 +106,7 @@ var layers = map[string][]string{
 	"coordinator/internal": sharedAnd("coordinator/state"),
 	"coordinator":          shared,
 	"node/store":           {"internal", "model", "privacy"},
-	"node/inference":       sharedAnd("node/store"),
+	"node/inference":       sharedAnd("node/store", "node/internal/historycache"),
 	"node/internal":        sharedAnd("node/store", "node/inference"),
 	"node":                 shared,
 	"simulate/attack":      {},
