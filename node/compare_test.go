@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/nodesample"
 	"choir.example/internal/eval/review"
+	"choir.example/model"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
@@ -111,6 +112,39 @@ func TestTestRowsAreUnseen(t *testing.T) {
 		err := r.Validation(func(rows []schemas.Row, _ [][]int32) { _ = into(0)(rows, nil) })
 		if err != nil || !slices.Equal(got[0], []float64{30}) {
 			t.Errorf("the newest validation rows are %v (%v)", got[0], err)
+		}
+	})
+}
+
+// The test split is an input of training rows, so only rows after the release are unseen.
+func TestAComparisonSampleHasHistory(t *testing.T) {
+	withGrocer(t, nil, func(t *testing.T, g *grocer) {
+		own := nodetest.Payments(t)
+		table, job := fedtest.Must(g.Tables().SetSchema("", own)), own.WithoutKeys()
+		add := func(part store.Part, n int) {
+			storetest.Import(t, table, part,
+				fmt.Sprintf("n,customer,at,y,terminal\n%d,c,1999-01-0%[1]d,1,t\n", n))
+		}
+		add(store.Held, 1)
+		add(store.Train, 2)
+		release := examples.EndOf(time.Now().Add(time.Second))
+		time.Sleep(time.Minute)
+		add(store.Train, 3)
+		network := fedtest.Must(model.MLP(job.Features(), 4).Compile())
+		sums := schemas.Collect(job, fedtest.Must(table.RowsAs(job, store.Train)))
+		m := &model.Model{Name: "y", Variant: "float32", Network: network, Params: network.Initial(1),
+			Schema: job, Statistics: fedtest.Must(schemas.NewStatistics(job, sums))}
+		var got [3][]float64
+		mean, _ := job.Place("terminal_mean_1")
+		fedtest.Must(g.evaluator.Sample(t.Context(), m, release,
+			func(split nodesample.Split, batch nodesample.Rows) error {
+				for _, row := range batch.Rows {
+					got[split] = append(got[split], row[0], row[mean])
+				}
+				return nil
+			}))
+		if fmt.Sprint(got) != "[[2 1] [] [3 1]]" {
+			t.Error(got)
 		}
 	})
 }

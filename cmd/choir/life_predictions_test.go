@@ -97,7 +97,8 @@ func TestPartialErasuresAreFixed(t *testing.T) {
 		l.switchOff(late)
 		l.switchOff(trainer)
 		l.expect(l.choir("data import --config ./n1.yaml --table late ./late.csv"),
-			"1 matched to stored rows without a customer or group, 1 row of erased customers blocked, "+
+			"1 matched to stored rows without a customer, group or entity, "+
+				"1 row of erased customers blocked, "+
 				"1 stored row of these customers erased")
 		l.expect(l.choir("data erase --config ./n1.yaml --ownerless --yes"), "erased 0 rows without")
 		l.write("n2.yaml", "%s\ntrainer: {command: [train], tables_only: true}\n", config)

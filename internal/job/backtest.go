@@ -40,6 +40,10 @@ func InputsDigest(s *schemas.Schema) string {
 	if s.Baskets {
 		columns = append(columns, "baskets")
 	}
+	if s.History != nil {
+		horizon, step := schemas.HorizonAndStep(s.History)
+		columns = append(columns, fmt.Sprint("history ", horizon, step))
+	}
 	slices.Sort(columns)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %q", s.Label, schemas.LabelDelay(s), columns))
 	return hex.EncodeToString(sum[:4])

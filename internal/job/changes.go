@@ -142,6 +142,11 @@ func SchemaChanges(was, now *schemas.Schema) []*choirv1.JobChange {
 		}
 		return all
 	}
+	if how := historyChanges(was, now); how != "" {
+		all.add("schema", how)
+	}
+	differs := !bytes.Equal(was.Encode(), now.Encode())
+	was, now = schemas.WithoutHistoryColumns(was), schemas.WithoutHistoryColumns(now)
 	before := map[string]schemas.Column{}
 	for _, c := range was.Columns {
 		before[c.Name] = c
@@ -160,10 +165,29 @@ func SchemaChanges(was, now *schemas.Schema) []*choirv1.JobChange {
 			all.add("schema", "column "+c.Name+" is removed")
 		}
 	}
-	if len(all) == 0 && !bytes.Equal(was.Encode(), now.Encode()) {
+	if len(all) == 0 && differs {
 		all.add("schema", "the column order or the list of ignored columns differs")
 	}
 	return all
+}
+
+// historyChanges describes the changes to the history settings and the label delay.
+func historyChanges(was, now *schemas.Schema) string {
+	var all changeList
+	none := &schemas.History{}
+	all.compare("history.", reflect.ValueOf(*cmp.Or(was.History, none)),
+		reflect.ValueOf(*cmp.Or(now.History, none)))
+	if was.LabelDelay != now.LabelDelay {
+		all.add("labelDelay", formatChange(was.LabelDelay, now.LabelDelay))
+	}
+	return strings.Join(all.texts(), "; ")
+}
+
+func (c changeList) texts() (texts []string) {
+	for _, one := range c {
+		texts = append(texts, one.Key+" "+one.How)
+	}
+	return texts
 }
 
 func columnChanges(was, now schemas.Column) string {
@@ -180,10 +204,7 @@ func columnChanges(was, now schemas.Column) string {
 	was.Categories, now.Categories = nil, nil
 	var rest changeList
 	rest.compare("", reflect.ValueOf(was), reflect.ValueOf(now))
-	for _, c := range rest {
-		how = append(how, c.Key+" "+c.How)
-	}
-	return strings.Join(how, "; ")
+	return strings.Join(append(how, rest.texts()...), "; ")
 }
 
 // maxListedValues is the maximum number of values that missingIn lists.

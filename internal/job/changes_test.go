@@ -50,3 +50,14 @@ func TestChangesOfKeysThatAFileLeftOut(t *testing.T) {
 		t.Errorf("%v, %v", all, err)
 	}
 }
+
+func TestABacktestIsForOneHorizon(t *testing.T) {
+	digest := func(horizon string) string {
+		return InputsDigest(&schemas.Schema{Label: "y",
+			Columns: []schemas.Column{{Name: "y", Kind: schemas.Boolean}},
+			History: &schemas.History{By: []string{"node"}, Horizon: horizon, Step: "1d"}})
+	}
+	if digest("1d") != digest("24h") || digest("1d") == digest("7d") {
+		t.Error(digest("1d"), digest("24h"), digest("7d"))
+	}
+}

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -21,7 +22,11 @@ func SchemaRemovals(was, now *schemas.Schema) string {
 		kept[c.Name] = c
 	}
 	var lost []string
-	for _, old := range was.Columns {
+	none := &schemas.History{}
+	if by := missingIn(cmp.Or(now.History, none).By, cmp.Or(was.History, none).By); by != "" {
+		lost = append(lost, "the history of "+by)
+	}
+	for _, old := range schemas.WithoutHistoryColumns(was).Columns {
 		c, ok := kept[old.Name]
 		switch values := missingIn(c.Categories, old.Categories); {
 		case !ok:

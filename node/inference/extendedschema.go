@@ -77,12 +77,12 @@ func (s *Server) extendedSchemaOf(m *release) *schemas.Schema {
 	return m.extended.of(m.model.Schema, table.Schema())
 }
 
-// extraInputs returns the names of the key, group and owner columns that are in the table's schema
-// but not in the release's.
+// extraInputs returns the names of the key, group, entity and owner columns that are in the table's
+// schema but not in the release's.
 func (s *Server) extraInputs(m *release) (names []string) {
 	if extended := s.extendedSchemaOf(m); extended != nil {
 		for _, c := range extended.Columns[len(m.model.Schema.Columns):] {
-			if c.Key || c.Group || c.Owner {
+			if c.Kind == schemas.Key || c.Key || c.Owner {
 				names = append(names, c.Name)
 			}
 		}

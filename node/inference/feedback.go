@@ -112,12 +112,11 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err := s.deps.checkKeys(growth.Schema(), outcomes); err != nil {
 		return nil, err
 	}
-	maturity := schemas.NewMaturity(own)
 	for i, o := range outcomes {
 		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless || zoneless
 		// If the prediction's time is not known either, the store uses the time of arrival.
 		for _, row := range o.Rows {
-			if !p.resent && maturity.FillTime(row, p.at.Unix()) {
+			if !p.resent && schemas.FillTime(own, row, p.at.Unix()) {
 				outcomes[i].Undated = true
 			}
 		}
@@ -193,6 +192,8 @@ func (s *Server) recordOutcomes(
 		}
 	}
 	if len(labelledRows) > 0 {
+		// Cached rows have no history features. No row's own label is part of its history.
+		current.historyFeatures.complete(labelledRows, cmp.Or(p.at, s.deps.Now()))
 		s.stats.recordOutcomes(current, labelledRows)
 	}
 }

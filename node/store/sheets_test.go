@@ -410,7 +410,7 @@ func TestSharedRowsGetTheirOwners(t *testing.T) {
 	owned.Columns = append(schema.Columns[:3:3], schemas.Column{Name: "id", Owner: true})
 	owned.Complete()
 	must(t, s.SetSchema(&owned))
-	s.want("all", 5, "2 rows added, 3 matched to stored rows without a customer or group")
+	s.want("all", 5, "2 rows added, 3 matched to stored rows without a customer, group or entity")
 	s.want("all", 5, "already")
 }
 

@@ -213,6 +213,9 @@ func schemaDifference(a, b *schemas.Schema) string {
 	case bytes.Equal(a.Encode(), b.Encode()):
 		return ""
 	}
+	if x, y := encoded(a.History), encoded(b.History); x != y {
+		return fmt.Sprintf("history %s instead of %s", x, y)
+	}
 	for i := range min(len(a.Columns), len(b.Columns)) {
 		if x, y := encoded(a.Columns[i]), encoded(b.Columns[i]); x != y {
 			// This text is sent in a gRPC error, whose size is limited. Summarise long column

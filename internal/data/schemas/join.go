@@ -1,12 +1,15 @@
 package schemas
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Join merges s with a table's current schema (`held`). This lets a user keep using the original
 // schema file after imports have extended the table's schema. It returns two schemas:
 //
-//   - `joined` is s plus the categories, ranges, key columns, other columns, and `Baskets` and
-//     `TestSplit` settings that the table has gained.
+//   - `joined` is s plus the categories, ranges, key columns, other columns, and `Baskets`,
+//     `TestSplit` and `History` settings that the table has gained.
 //   - `older` is the table's schema, but with the `Open` and `LongTail` settings of s. Changing
 //     these two settings is safe, because stored values do not depend on them.
 //
@@ -16,6 +19,7 @@ func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	out, was := *s, *held
 	out.Columns, was.Columns = nil, slices.Clone(held.Columns)
 	out.Baskets, out.TestSplit = s.Baskets || held.Baskets, s.TestSplit || held.TestSplit
+	out.History = cmp.Or(s.History, held.History)
 	places, renames := s.columnsByName(), s.mayRename(held)
 	for i := range was.Columns {
 		old := &was.Columns[i]
@@ -62,7 +66,7 @@ func (s *Schema) join(c Column, old *Column) Column {
 	if c.Kind != old.Kind || c.Hashed != old.Hashed || c.named() != old.named() {
 		return c
 	}
-	c.Key = c.Key || old.Key
+	c.Key, c.Entity = c.Key || old.Key, c.Entity || old.Entity
 	switch {
 	case c.Hashed || c.Part != "":
 	case len(c.Categories) > 0:

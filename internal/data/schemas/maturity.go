@@ -18,8 +18,12 @@ func NewMaturity(s *Schema) *Maturity {
 	if s.LabelDelay == "" {
 		return nil
 	}
-	k := slices.IndexFunc(s.Columns, func(c Column) bool { return c.Kind == Time })
-	return &Maturity{s.places()[k], s.labelPlace(), int64(LabelDelay(s) / time.Second)}
+	return &Maturity{s.timePlace(), s.labelPlace(), int64(LabelDelay(s) / time.Second)}
+}
+
+// timePlace returns the offset of the time column, which the schema must have.
+func (s *Schema) timePlace() int {
+	return s.places()[slices.IndexFunc(s.Columns, func(c Column) bool { return c.Kind == Time })]
 }
 
 // Labelled reports whether the row has a label.
@@ -34,13 +38,17 @@ func (m *Maturity) Due(row Row) int64 {
 	return at.Unix() + m.delay
 }
 
-// FillTime gives a row without a time the time `at`, so that its delay can end. It reports whether
-// it changed the row. It does nothing if m is nil.
-func (m *Maturity) FillTime(row Row, at int64) bool {
-	if m == nil || m.Due(row) != math.MaxInt64 {
+// FillTime gives a row without a time the time `at`, if the schema's label delay or history needs
+// one. It reports whether it changed the row.
+func FillTime(s *Schema, row Row, at int64) bool {
+	if s.LabelDelay == "" && s.History == nil {
 		return false
 	}
-	row[m.time] = float64(at)
+	place := s.timePlace()
+	if !StoredTime(row[place]).IsZero() {
+		return false
+	}
+	row[place] = float64(at)
 	return true
 }
 

@@ -50,14 +50,15 @@ type Sample struct {
 const maxColumns = 128
 
 // Watched returns the indexes of the columns that are checked for drift. It skips texts, lists and
-// images, which have no simple distribution, and the components of timestamps, which are expected
-// to change.
+// images, which have no simple distribution, and the components of timestamps and history features,
+// which are expected to change.
 func Watched(s *schemas.Schema) (all []int) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		plain := slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Boolean, schemas.Category,
 			schemas.ID}, c.Kind)
-		if plain && c.Feature() && c.Part == "" && s.Image == nil && len(all) < maxColumns {
+		if plain && c.Feature() && c.Part == "" && !c.FromHistory && s.Image == nil &&
+			len(all) < maxColumns {
 			all = append(all, i)
 		}
 	}

@@ -20,7 +20,18 @@ func Comparable(job, older *schemas.Schema) bool {
 		})
 	}
 	return schemas.NewTerms(job, older).Related() && reflect.DeepEqual(job.Image, older.Image) &&
-		!slices.ContainsFunc(older.FeatureColumns(), lacks)
+		!slices.ContainsFunc(older.FeatureColumns(), lacks) && !HistoryRetimed(job, older)
+}
+
+// HistoryRetimed reports whether both schemas have history features, but differ in what is known
+// when. Features of the same name then have different meanings.
+func HistoryRetimed(a, b *schemas.Schema) bool {
+	if a.History == nil || b.History == nil {
+		return false
+	}
+	horizonA, stepA := schemas.HorizonAndStep(a.History)
+	horizonB, stepB := schemas.HorizonAndStep(b.History)
+	return horizonA != horizonB || stepA != stepB || schemas.LabelDelay(a) != schemas.LabelDelay(b)
 }
 
 // NewLossAs is like NewLoss, but for rows whose schema may have been extended since the model was

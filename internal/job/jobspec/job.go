@@ -62,6 +62,10 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 		j.Query, err = query.Parse(spec.Query, j.Schema)
 		return j, err
 	}
+	if j.Schema != nil && j.Schema.History != nil && !schemas.HasHistoryColumns(j.Schema) {
+		return j, fmt.Errorf("job %s: the schema has history, but lacks the columns of its features; "+
+			"submit the result of Schema.WithoutKeys", spec.Name)
+	}
 	settings, err := Settings(spec)
 	if err != nil {
 		return j, err

@@ -37,3 +37,22 @@ func TestAnOptionalUserColumnIsRefused(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestPrivateJobsOnHistory(t *testing.T) {
+	for _, c := range []struct {
+		by, user string
+		window   int
+		want     string
+	}{
+		{"who", "who", 0, "<nil>"}, {"who", "", 0, "set user"}, {"who", "who", 9, "remove window"},
+		{"node", "who", 0, "by: [who]"}, {"who till", "who", 0, "by: [who]"},
+	} {
+		s := &schemas.Schema{History: &schemas.History{By: strings.Fields(c.by)},
+			Columns: []schemas.Column{{Name: "who", Owner: true, Required: true}}}
+		err := CheckSchema(fedavg.Privacy{Protect: fedavg.ProtectExample, User: c.user,
+			Window: c.window}, s)
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

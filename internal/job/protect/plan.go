@@ -109,8 +109,8 @@ func withinBudget(p fedavg.Privacy, rounds int) bool {
 // CheckSchema returns an error if the schema conflicts with the job's privacy.user setting. If that
 // setting names a column, the column must identify the owner of every row. If the schema has a
 // column with a history of each user's earlier rows, the setting must name the column that
-// identifies that user. It also applies CheckInherited and CheckLabelDelay. `schema` is nil if the
-// examples are not table rows.
+// identifies that user. It also applies checkHistory, CheckInherited and CheckLabelDelay. `schema`
+// is nil if the examples are not table rows.
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	known := p.User == ""
 	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {
@@ -132,7 +132,28 @@ func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	if schema == nil {
 		return nil
 	}
-	return cmp.Or(CheckInherited(p, schemas.Inherits(schema)), CheckLabelDelay(p, schema))
+	return cmp.Or(checkHistory(p, schema.History), CheckInherited(p, schemas.Inherits(schema)),
+		CheckLabelDelay(p, schema))
+}
+
+// checkHistory returns an error if one privacy unit could change the history features of another.
+// Clipping would then not bound its effect. A window would divide a user's rows among days.
+func checkHistory(p fedavg.Privacy, h *schemas.History) error {
+	switch {
+	case h == nil || !p.Protects():
+	case p.User == "":
+		return setting.Errorf("privacy", ": with history features, one row changes the inputs of "+
+			"others; set user to the owner column and list only that column in history.by, or remove "+
+			"history from the schema")
+	case len(h.By) != 1 || h.By[0] != p.User:
+		return setting.Errorf("privacy", ": a private job can use only the history of its user, because "+
+			"other entities mix the rows of several users; write by: [%s] under history in the schema",
+			p.User)
+	case p.Window > 0:
+		return setting.Errorf("window", " cannot be used with history features, because a row changes "+
+			"the inputs of later days; remove window")
+	}
+	return nil
 }
 
 // CheckInherited returns an error if rows inherit values from their group's first row, but the job

@@ -64,6 +64,10 @@ func allow(c *schemas.Column, rule string, kinds ...schemas.Kind) error {
 	switch {
 	case c.Owner:
 		return &ColumnError{c.Name, "identifies customers, so queries may not read it"}
+	case c.Entity:
+		return &ColumnError{c.Name, "identifies entities, so queries may not read it"}
+	case c.FromHistory:
+		return &ColumnError{c.Name, "is a history feature, so queries may not read it"}
 	case c.Key:
 		return &ColumnError{c.Name, "is part of the row key, so queries may not read it"}
 	case !slices.Contains([]string{"", schemas.PartWeekday, schemas.PartMonth}, c.Part):

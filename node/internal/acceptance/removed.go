@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/review"
 )
 
 // hiddenInputs makes some inputs of a row missing. The zero value hides none.
@@ -14,9 +15,13 @@ type hiddenInputs struct {
 
 // removedInputs hides the inputs of the served model that the next release no longer reads. Such an
 // input may be known only after the outcome. The stored rows still hold it, so no release without
-// it could otherwise match the served model.
+// it could otherwise match the served model. The same holds for the history features of another
+// horizon.
 func removedInputs(served, next *schemas.Schema) hiddenInputs {
 	h := hiddenInputs{missing: schemas.NewTerms(&schemas.Schema{}, served).Convert(nil)}
+	if review.HistoryRetimed(served, next) {
+		next = schemas.WithoutHistoryColumns(next)
+	}
 	for _, c := range served.Columns {
 		if c.Feature() && c.Name != served.Label && !slices.ContainsFunc(next.Columns,
 			func(kept schemas.Column) bool { return kept.Name == c.Name && kept.Feature() }) {

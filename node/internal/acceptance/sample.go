@@ -59,7 +59,8 @@ func (e *Evaluator) Sample(
 		return h, cmp.Or(rows.Err(), err)
 	}
 	// With histories, the rows of a test split are inputs of later training rows.
-	h.Reserved = rows.Snapshot().Count(store.Held) > 0 && !m.Schema.Gathers()
+	h.Reserved = rows.Snapshot().Count(store.Held) > 0 && !m.Schema.Gathers() &&
+		m.Schema.History == nil
 	h.Personalised = personal.SupportsModel(m) && e.Personalises(known.Basis)
 	if h.Reserved {
 		h.Personal = e.PersonalModel(m)

@@ -20,10 +20,16 @@ type Private struct {
 	maxPerUser int
 }
 
+// historyRowBytes is the memory of a row in its batch's history index, if each user has one row.
+const historyRowBytes = 128
+
 // MaxRowsPerUser returns the maximum number of rows per user that a private job with the reader's
 // schema uses.
 func (r *Reader) MaxRowsPerUser() int {
 	each := r.rowBytes() + ownerRowBytes + 4*int64(r.schema.Features()) + 4
+	if r.history != nil {
+		each += historyRowBytes
+	}
 	return int(min(max(r.maxBytes/8*7/each, 1), 1<<30))
 }
 

@@ -78,7 +78,7 @@ func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
 	if own := table.Schema(); !p.pinned() || !own.Grow && !isNarrower(job, own) || table.Declares(job) {
 		return nil
 	}
-	digest := fmt.Sprintf("%x", job.Digest())
+	digest := fmt.Sprintf("%x", schemas.WithoutHistoryColumns(job).Digest())
 	if slices.ContainsFunc(table.List(), func(i store.Import) bool { return i.Schema == digest }) {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package tableoffers
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,6 +24,12 @@ func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, e
 	next.Grow, next.TestSplit = own.Grow || offered.Grow, own.TestSplit || offered.TestSplit
 	if schemas.LabelDelay(own) < schemas.LabelDelay(offered) {
 		next.LabelDelay = offered.LabelDelay
+	}
+	next.History = cmp.Or(own.History, offered.History)
+	for _, c := range offered.Columns {
+		if c.Entity && job.History != nil && !next.Columns[schemas.ColumnIndex(next, c.Name)].Entity {
+			return nil, errors.New(store.Misfit(next, job)) // the table stores it as another kind
+		}
 	}
 	var values []merge.Source
 	if !own.Grow || refused || len(next.Columns) > len(own.Columns) {
@@ -71,7 +78,7 @@ func addSettings(c *schemas.Column, offered schemas.Column) {
 		return
 	}
 	c.Key, c.Group = c.Key || offered.Key, c.Group || offered.Group
-	c.Inherit = c.Inherit || offered.Inherit
+	c.Inherit, c.Entity = c.Inherit || offered.Inherit, c.Entity || offered.Entity
 	if offered.KeepsText() && !c.KeepsText() {
 		c.Keep = true
 	}
@@ -99,6 +106,10 @@ func describe(was, now *schemas.Schema) (lines []string) {
 	if now.LabelDelay != was.LabelDelay {
 		lines = append(lines, "labelDelay: "+now.LabelDelay)
 	}
+	if now.History != nil && was.History == nil {
+		lines = append(lines, "history: earlier rows of all splits become inputs, and predictions can "+
+			"reveal them")
+	}
 	if now.Grow && !was.Grow {
 		lines = append(lines, "grow: imports may add values and widen ranges")
 	}
@@ -120,6 +131,7 @@ func traits(s *schemas.Schema, c schemas.Column) string {
 	add(c.Key, "key")
 	add(c.Owner, "owner")
 	add(c.Group, "group")
+	add(c.Entity, "entity")
 	add(c.Of != "", "derived from "+c.Of)
 	add(c.KeepsText(), "stores the texts")
 	add(c.Shareable, "shareable: plain jobs may learn its frequent values")

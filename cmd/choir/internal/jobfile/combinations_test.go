@@ -70,6 +70,8 @@ These restrictions apply to all models:
 - ` + "`privacy.clip`" + ` cannot be combined with scaffold, feddyn or fednova, because clipping invalidates their updates.
 - [Shared noise](../explanation/differential-privacy.md#shared-noise) requires secure aggregation, one step per round, and
   a strategy in which nodes send unmodified gradients.
+- A private job accepts [history features](../how-to/history.md) only if its user is their only entity, and it has no
+  window. Without differential privacy, they work with every model for a boolean or numeric label.
 - fltrust requires synchronous rounds and a strategy that keeps no state on nodes.
 - The asynchronous strategies, fedasync and fedbuff, run only in experiments and cannot use the adaptive codec.
 - In experiments, Byzantine nodes (` + "`fleet.liars`" + `) have the same requirements as robust aggregation rules, and

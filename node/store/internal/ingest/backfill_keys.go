@@ -59,14 +59,17 @@ func fewerNames(a, b string) int {
 	return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
 }
 
-// missingIdentifiers returns a function that lists the key, owner and group columns in which a row
-// has no value. The function also reports whether any of them is a key column. Each name in the
+// identifies reports whether c is a key, owner, group or entity column.
+func identifies(c *schemas.Column) bool { return c.Key || c.Owner || c.Group || c.Entity }
+
+// missingIdentifiers returns a function that lists the identifying columns in which a row has no
+// value. The function also reports whether any of them is a key column. Each name in the
 // list is enclosed in newlines. The list is valid until the function's next call.
 func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte, keyless bool) {
 	var columns []*schemas.Column
 	var places []int
 	for i := range schema.Columns {
-		if c := &schema.Columns[i]; c.Key || c.Owner || c.Group {
+		if c := &schema.Columns[i]; identifies(c) {
 			at, _ := schema.Place(c.Name)
 			columns, places = append(columns, c), append(places, at)
 		}

@@ -21,11 +21,12 @@ import (
 // person who runs the node can destroy any rows that still have none.
 //
 // This file implements the backfill for tables without a key column. Tables with a key column do
-// not need it, because an import replaces their rows. Missing groups are filled in the same way.
+// not need it, because an import replaces their rows. Missing groups and entities are filled in
+// the same way.
 
 // mayGainOwners reports whether importing a file again could fill in missing row owners. r is the
 // file's earlier import. The result is true if the schema has changed since that import, and some
-// of the imported rows lack an owner or a group.
+// of the imported rows lack an owner, a group or an entity.
 func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -34,7 +35,11 @@ func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	if !hasBackfill(schema) || r.Schema == hex.EncodeToString(digest[:]) {
 		return false
 	}
+	entities := entityPlaces(schema)
 	return importHasRow(sn, r.ID, func(row schemas.Row, _ *engine.Meta) bool {
+		if slices.ContainsFunc(entities, func(at int) bool { return math.IsNaN(row[at]) }) {
+			return true
+		}
 		if groups != nil {
 			if _, grouped := groups.Of(row); !grouped {
 				return true
@@ -44,9 +49,20 @@ func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	})
 }
 
-// hasBackfill reports whether the schema has an owner or group column.
+// hasBackfill reports whether the schema has an owner, group or entity column.
 func hasBackfill(schema *schemas.Schema) bool {
-	return len(forget.OwnersOf(schema)) > 0 || schemas.GroupIndex(schema) >= 0
+	return len(forget.OwnersOf(schema)) > 0 || schemas.GroupIndex(schema) >= 0 ||
+		len(entityPlaces(schema)) > 0
+}
+
+func entityPlaces(schema *schemas.Schema) (places []int) {
+	for _, c := range schema.Columns {
+		if c.Entity {
+			at, _ := schema.Place(c.Name)
+			places = append(places, at)
+		}
+	}
+	return places
 }
 
 // importHasRow reports whether any row of an import, including hidden rows, matches the predicate.

@@ -16,12 +16,12 @@ type dryRun struct {
 	schema *schemas.Schema // schema to apply before the import; may be nil
 }
 
-// identifies reports whether the dry run's schema has a key, owner, group or raw text
+// identifies reports whether the dry run's schema has a key, owner, group, entity or raw text
 // column. If so, the dry run must read the file even if it was imported before. The stored rows may
 // lack values for such a column, and the file could supply them.
 func (d *dryRun) identifies() bool {
 	return d != nil && d.schema != nil && slices.ContainsFunc(d.schema.Columns,
-		func(c schemas.Column) bool { return c.Key || c.Owner || c.Group || c.KeepsText() })
+		func(c schemas.Column) bool { return identifies(&c) || c.KeepsText() })
 }
 
 // DryRun reports the result of setting the given schema and then importing the file. It does not

@@ -132,7 +132,7 @@ func admitOutcomes(
 	if grows {
 		tx.UseSchema(g.Schema())
 	}
-	gate, maturity, seen := tx.NewGate(), schemas.NewMaturity(tx.Schema()), map[string]bool{}
+	gate, seen := tx.NewGate(), map[string]bool{}
 	outcomes = slices.Clone(outcomes)
 	var rows []schemas.Row
 	for i := range outcomes {
@@ -145,7 +145,7 @@ func admitOutcomes(
 		}
 		// The gate must not see this time, which would make the row look newer than an erasure.
 		for _, row := range o.Rows {
-			maturity.FillTime(row, arrived.Unix())
+			schemas.FillTime(tx.Schema(), row, arrived.Unix())
 		}
 		rows = append(rows, o.Rows...)
 	}

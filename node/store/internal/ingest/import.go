@@ -34,7 +34,7 @@ type Imported struct {
 	// Recognised is the number of stored rows that received a key from this file. These rows were
 	// stored before the table had a key, and were matched to the file's rows by their values.
 	Recognised int `json:"recognised"`
-	// Named is the number of stored rows whose missing owner (customer) or group was filled in from
+	// Named is the number of stored rows whose missing owner, group or entity was filled in from
 	// this file. This happens only in tables without a key column. Stored rows are matched to the
 	// file's rows by their values.
 	Named   int `json:"named,omitempty"`
@@ -73,7 +73,7 @@ func (i Imported) String() string {
 		text += fmt.Sprintf(", %d matched to stored rows without a key", i.Recognised)
 	}
 	if i.Named > 0 {
-		text += fmt.Sprintf(", %d matched to stored rows without a customer or group", i.Named)
+		text += fmt.Sprintf(", %d matched to stored rows without a customer, group or entity", i.Named)
 	}
 	if i.Skipped.Rows > 0 {
 		text += fmt.Sprintf(", %s skipped", format.Count(i.Skipped.Rows, "bad row"))

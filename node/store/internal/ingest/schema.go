@@ -179,7 +179,8 @@ func noteAddedColumns(tx *table.Tx, next *schemas.Schema) error {
 	old := table.ColumnsByName(tx.Schema())
 	var names []string
 	for i := range next.Columns {
-		if n := &next.Columns[i]; old[n.Name] == nil && n.Kind != schemas.Key && !n.Owner {
+		n := &next.Columns[i]
+		if old[n.Name] == nil && !n.Owner && (n.Kind != schemas.Key || n.Entity && !n.Key) {
 			names = append(names, n.Name)
 		}
 	}

@@ -67,6 +67,9 @@ type OwnedRows struct {
 	// Encoded lists the columns for which the table also caches embedding vectors. The vectors are
 	// destroyed with their rows.
 	Encoded []string `json:"encoded,omitempty"`
+	// History lists the entities whose history features jobs may compute from these rows. The
+	// features are never stored, and change as soon as the rows are erased.
+	History []string `json:"history,omitempty"`
 	// Since is when the table first received a training or validation row of this owner. It is zero
 	// if all of the owner's rows are in the test split.
 	Since time.Time `json:"since,omitzero"`
@@ -211,10 +214,24 @@ func (n Node) searchAll(ctx context.Context, o *Owned, values bool) error {
 	return ctx.Err()
 }
 
+// historyEntities returns every entity that a job may name if the table has history.
+func historyEntities(s *schemas.Schema) (names []string) {
+	if s.History == nil {
+		return nil
+	}
+	for _, c := range s.Columns {
+		if c.Owner || c.Entity {
+			names = append(names, c.Name)
+		}
+	}
+	return append(names, schemas.NodeEntity)
+}
+
 // search finds the owner's rows in one table.
 func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now int64) error {
 	owners, times := forget.OwnersOf(pass.Schema()), forget.TimesOf(pass.Schema())
 	describer := found.describe(pass.Schema())
+	found.History = historyEntities(pass.Schema())
 	for _, e := range pass.Encodings() {
 		if !slices.Contains(found.Encoded, e.Column) {
 			found.Encoded = append(found.Encoded, e.Column)

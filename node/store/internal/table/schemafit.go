@@ -12,7 +12,8 @@ import (
 // model. It returns "" if the schemas are compatible.
 func Misfit(own, job *schemas.Schema) string {
 	job = schemas.WithoutHistoryColumns(job)
-	switch lacking := cmp.Or(hashedWhereNeeded(own, job), ruleLacking(own, job)); {
+	lacking := cmp.Or(historyLacking(own, job), hashedWhereNeeded(own, job), ruleLacking(own, job))
+	switch {
 	case lacking != "":
 		return lacking
 	case own.Grow:
@@ -21,6 +22,27 @@ func Misfit(own, job *schemas.Schema) string {
 		return ""
 	}
 	return SchemaDifference(own, job, "job")
+}
+
+// historyLacking describes why a job cannot compute its history features from the table. Only the
+// node owner can enable them, because they read the test split and predictions can reveal them. The
+// job then chooses its own entities and horizon.
+func historyLacking(own, job *schemas.Schema) string {
+	if job.History == nil {
+		return ""
+	}
+	held := ColumnsByName(own)
+	for _, want := range job.Columns {
+		if c := held[want.Name]; want.Entity && c != nil && c.Kind != schemas.Key {
+			return fmt.Sprintf("column %s is %s, but the job expects an entity; delete the imports, then "+
+				"import the files with the job's schema", ShortName(c.Name), c.Kind)
+		}
+	}
+	if own.History == nil {
+		return "the job has history features, but the table's schema has no history; add it with " +
+			"choir data schema --accept"
+	}
+	return ""
 }
 
 // ruleLacking describes a job's label delay or group that the table does not apply. Both act when

@@ -75,6 +75,10 @@ func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
 		fmt.Fprintf(w, "; also cached as embeddings: %s", strings.Join(rows.Encoded, ", "))
 	}
 	fmt.Fprintln(w)
+	if len(rows.History) > 0 {
+		fmt.Fprintf(w, "history features (label means, counts, recency) may summarise these rows by %s; "+
+			"they are not stored\n", strings.Join(rows.History, ", "))
+	}
 	tab := cli.NewDataTable(append([]string{"FROM", "ARRIVED", "SPLIT"}, rows.Columns...)...)
 	for _, row := range rows.Rows {
 		part := string(row.Part)
