@@ -27,6 +27,8 @@ type Choices struct {
 	Inherit    []string // the columns that inherit from their group's first row, or None
 	Owner      string   // the owner column, or None
 	Baskets    bool     // the file is a purchase log
+	History    []string // see schemas.History.By, or None
+	Horizon    string   // a number of steps, or a duration
 }
 
 // role records what the caller or an earlier step has decided about a column.
@@ -59,6 +61,8 @@ func (ch *Choices) check(label, positive string) error {
 	case ch.LabelDelay != "" && delay <= 0:
 		return usererr.Usage(fmt.Sprintf("--label-delay is %q; expected a positive duration such as "+
 			"30d or 12h", ch.LabelDelay), "")
+	case slices.Contains(ch.History, None) && (len(ch.History) > 1 || ch.Horizon != ""):
+		return usererr.Usage("--history none excludes other entities and --horizon", "omit one of them")
 	case mixed(ch.Key), mixed(ch.Inherit):
 		return usererr.Usage("--key and --inherit take either columns or none", "")
 	}

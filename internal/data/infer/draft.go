@@ -5,7 +5,8 @@
 // (profile.go). The profiles determine the column kinds (kind.go), the label (label.go) and the
 // features (features.go). group.go and inherit.go find the rows that belong together, dates.go
 // chooses the time column, and choices.go lets the caller override these decisions. [FromFiles]
-// infers one schema, called a joint draft, for the files of several nodes (joint*.go).
+// infers one schema, called a joint draft, for the files of several nodes (joint*.go). history.go
+// chooses the history features.
 //
 // A schema is sent to every node, so a draft omits values that may be personal data (personal.go).
 package infer
@@ -49,6 +50,7 @@ type Draft struct {
 	Owner string
 
 	inherited    []string          // see Inherits
+	numbers      []string          // the candidates for History.Number, best first
 	leakWarnings map[string]string // the entries of Warnings that Exclude withdraws, by column
 }
 

@@ -11,8 +11,7 @@ import (
 // Exclude stops a column from being an input, and records why. The column moves to the ignore list,
 // unless it is part of the key. If it is ignored already, only its reason changes.
 func Exclude(d *Draft, name, why string) {
-	d.Warnings = slices.DeleteFunc(d.Warnings,
-		func(w string) bool { return w == d.leakWarnings[name] })
+	d.withdrawLeakWarning(name)
 	s := d.Schema
 	k := schemas.ColumnIndex(s, name)
 	switch {
@@ -29,6 +28,12 @@ func Exclude(d *Draft, name, why string) {
 		s.Columns = slices.Delete(s.Columns, k, k+1)
 		delete(d.Notes, name)
 	}
+	d.excludeFromHistory(name)
+}
+
+func (d *Draft) withdrawLeakWarning(name string) {
+	d.Warnings = slices.DeleteFunc(d.Warnings,
+		func(w string) bool { return w == d.leakWarnings[name] })
 }
 
 // Include makes an ignored column an input, as its Ignored.As suggests, and records why. The

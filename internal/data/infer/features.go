@@ -153,8 +153,8 @@ func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
 }
 
 // addTimeParts adds derived columns for the time components (hour, weekday, month) that vary in the
-// file, and suggests the others in out.Parts. The month is added only if the file spans nearly a
-// year, because the model would otherwise meet months that it was not trained on.
+// file, and suggests the others in out.Parts. The month is added only if the final labels span
+// nearly a year, because the model would otherwise meet months that it was not trained on.
 func (d *drafter) addTimeParts(when *profile, out *Draft) {
 	const day = 24 * time.Hour
 	var first, last time.Time
@@ -173,7 +173,7 @@ func (d *drafter) addTimeParts(when *profile, out *Draft) {
 		{schemas.PartHour, hours || when.clock, true},
 		{schemas.PartWeekday, !when.clock,
 			last.Sub(first) >= day || out.Schema.Features() == 0 && !hours},
-		{schemas.PartMonth, !when.clock, last.Sub(first) >= 330*day},
+		{schemas.PartMonth, !when.clock, last.Sub(first)-schemas.LabelDelay(out.Schema) >= 330*day},
 	} {
 		c := schemas.Column{Name: d.unusedName(when.name + "_" + p.part), Part: p.part,
 			Of: when.name}

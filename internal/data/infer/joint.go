@@ -35,6 +35,8 @@ type JointOptions struct {
 	AnyTime bool
 	// Identify makes [FromOneFile] set the key and the owner column, as [FromFiles] does.
 	Identify bool
+	// Forecast gives time series a history even if Choices has no horizon.
+	Forecast bool
 }
 
 // JointDraft is a draft schema that matches several files. Its key column and owner column are set
@@ -54,6 +56,7 @@ type collection struct {
 
 	choices   Choices
 	anyTime   bool
+	forecast  bool
 	single    bool     // whether the schema is for a single node; see FromOneFile
 	suggests  bool     // whether the key and the owner column are only suggested
 	group     string   // the name of the group column, if any
@@ -82,7 +85,7 @@ func (e *nodeFile) rewind() error {
 
 func newCollection(f readers.Format, files []File, options JointOptions) *collection {
 	c := &collection{format: f, options: options.DraftOptions, choices: options.Choices,
-		anyTime: options.AnyTime}
+		anyTime: options.AnyTime, forecast: options.Forecast}
 	for _, file := range files {
 		c.files = append(c.files,
 			&nodeFile{drafter: &drafter{name: file.Name, how: file.How}, file: file.Reader})
@@ -147,9 +150,14 @@ func (c *collection) draft() (*Draft, error) {
 		out.How = c.files[0].how
 	}
 	if c.suggests {
-		return out, c.suggestIdentity(all, out)
+		err = c.suggestIdentity(all, out)
+	} else {
+		err = c.setOwnerAndKey(all, out)
 	}
-	return out, c.setOwnerAndKey(all, out)
+	if err != nil {
+		return nil, err
+	}
+	return out, c.setHistory(all, out)
 }
 
 // draftRows infers a schema from the rows of all files. It also returns the drafter that holds the

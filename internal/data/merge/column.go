@@ -18,6 +18,7 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	// A column that identifies customers or orders for one party is an input for none.
 	uses := preferring(c.uses, func(u use) bool { return u.Owner })
 	uses = preferring(uses, func(u use) bool { return u.Group })
+	uses = preferring(uses, func(u use) bool { return c.entity && u.Entity })
 	// A draft in which the column is only a key ignores it as an input.
 	for _, u := range uses {
 		if u.Kind == schemas.Key {
@@ -44,7 +45,8 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	out.Key, out.Open = key, out.Open && !key
 	out.Group = slices.ContainsFunc(c.uses, func(u use) bool { return u.Group })
 	out.Inherit = out.Inherit && !out.Group
-	return out, out.Kind != schemas.Key || out.Key || out.Group
+	out.Entity = c.entity && !out.Owner
+	return out, out.Kind != schemas.Key || out.Key || out.Group || out.Entity
 }
 
 // preferring returns the definitions that satisfy a condition, or all of them if none does.

@@ -11,11 +11,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Options holds the organiser's decisions. Messages refer to Ignore and Keep by their flags.
+// Options holds the organiser's decisions. Messages refer to them by their flags.
 type Options struct {
 	Name   string   // the merged schema's name
 	Ignore []string // columns to leave out
 	Keep   []string // columns to use although some drafts ignore them
+	// History and Horizon override those of the drafts. See infer.Choices.
+	History []string
+	Horizon string
 	// SameName reports whether two names are spellings of the same column name.
 	SameName func(a, b string) bool
 }
@@ -36,6 +39,7 @@ type column struct {
 	uses  []use
 	// ignoredBy names the drafts that list the column under ignore.
 	ignoredBy []string
+	entity    bool // whether the merged history names the column
 }
 
 // use is one draft's definition of a column.
@@ -59,6 +63,7 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 	m.checkRole("owner", func(u use) bool { return u.Owner })
 	m.checkRole("group", func(u use) bool { return u.Group })
 	m.checkRole("time", func(u use) bool { return u.Kind == schemas.Time })
+	m.mergeHistory()
 	key := m.commonKey()
 	for _, c := range m.columns {
 		if merged, ok := m.mergeColumn(c, slices.Contains(key, c)); ok {
@@ -75,6 +80,7 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 			m.out.Columns[i].Inherit = false
 		}
 	}
+	m.chooseNumber()
 	fitHistories(m.out)
 	return m.out, m.warnings, m.out.Validate()
 }

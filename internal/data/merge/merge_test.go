@@ -32,6 +32,8 @@ func parse(t *testing.T, text string) *schemas.Schema {
 
 func TestDrafts(t *testing.T) {
 	const number, flag = "{name: c, kind: numeric, max: 5}", "{name: c, kind: boolean}"
+	const at, events = "{name: t, kind: time}, ", "|labelDelay: 7d, history: {by: [c]}"
+	const entity, forecast = at + "{name: c, entity: true}", "|history: {by: [c], step: 1d, horizon: "
 	for name, c := range map[string]struct {
 		a, b    string
 		options Options
@@ -52,6 +54,20 @@ func TestDrafts(t *testing.T) {
 		"a hashed id hides the list": {a: "{name: c, kind: id, hashed: true, max: 99}",
 			b:    "{name: c, kind: category, categories: [a]}",
 			want: "{name: c, kind: id, hashed: true, max: 99}", message: "read as a hashed id"},
+		"an entity hides the list": {a: at + "{name: c, kind: category, categories: [a]}",
+			b: entity + events, want: entity + events, message: "a has another history or none"},
+		"the longest horizon": {a: entity + forecast + "1d}", b: entity + forecast + "7d, number: x}",
+			want: entity + forecast + "7d, number: x}", message: "use the longest"},
+		"a chosen horizon": {a: entity + forecast + "1d}", b: entity + forecast + "7d}",
+			options: Options{Horizon: "2"}, want: entity + forecast + "2d}"},
+		"steps conflict": {a: entity + forecast + "1d}", b: entity + events, want: "conflict",
+			message: "the step of the series is 1d in a"},
+		"a missing entity": {a: entity + events, b: at, want: at + "|labelDelay: 7d, ignore: [c]",
+			message: "no history of c"},
+		"no history": {a: entity + events, b: entity + events,
+			options: Options{History: []string{"none"}}, want: at + "|labelDelay: 7d, ignore: [c]"},
+		"a chosen entity": {a: at + number + "|labelDelay: 7d", b: at + number + "|labelDelay: 7d",
+			options: Options{History: []string{"c"}}, want: entity + events},
 		"kinds conflict": {a: number, b: flag, want: "conflict",
 			message: "column c is a number in a, but a boolean in b"},
 		"ignoring a conflict": {a: number, b: flag, options: Options{Ignore: []string{"c"}},

@@ -1,6 +1,7 @@
 package tryout
 
 import (
+	"math"
 	"slices"
 
 	"choir.example/internal/data/schemas"
@@ -8,22 +9,27 @@ import (
 )
 
 // baselineScores evaluates the baseline, a prediction that needs no model, on each node's test
-// rows. For time series it is the recent mean of each series. Otherwise it is a constant computed
-// from the node's own training and validation rows.
-func (s scorer) baselineScores(f *fleet) (perNode []scores) {
-	var histories [][]float64
-	if f.series != nil {
-		histories = historiesOf(s.data.Schema, f.trainVal())
-	}
-	for i := range f.evaluated {
-		n := &f.evaluated[i]
-		predict := s.constant(n.trainVal)
-		if f.series != nil {
-			predict = s.recentMeans(n, histories, f.series.Window, predict)
+// rows. For time series it is the better of the moving average and the seasonal naive forecast.
+// Otherwise it is a constant computed from the node's own training and validation rows.
+func (s scorer) baselineScores(f *fleet) (best []scores) {
+	test := func(predictor func(*node) rowPredictor) (perNode []scores) {
+		for i := range f.evaluated {
+			perNode = append(perNode, s.test(&f.evaluated[i], predictor(&f.evaluated[i])))
 		}
-		perNode = append(perNode, s.test(n, predict))
+		return perNode
 	}
-	return perNode
+	if f.series == nil {
+		return test(func(n *node) rowPredictor { return s.constant(n.trainVal) })
+	}
+	for k, name := range f.series.baselines {
+		own := test(func(n *node) rowPredictor { return s.forecaster(n, k) })
+		metrics := metricsOf(s.task, own...)
+		f.addForecast(name, metrics)
+		if best == nil || metrics.advantage(metricsOf(s.task, best...)) > 0 {
+			best, f.series.best = own, name
+		}
+	}
+	return best
 }
 
 // trainVal returns the training and validation rows of all nodes.
@@ -34,18 +40,15 @@ func (f *fleet) trainVal() (all []*record) {
 	return all
 }
 
-// recentMeans returns the baseline predictor for a node's time series. For each test row, it
-// predicts the mean of the most recent values in that row's series. If the series has no earlier
-// values, the given fallback predictor is used instead.
-func (s scorer) recentMeans(
-	n *node, histories [][]float64, window int, other rowPredictor,
-) rowPredictor {
+// forecaster returns the predictor for element k of record.forecasts. It predicts the node's mean
+// for a series without known values.
+func (s scorer) forecaster(n *node, k int) rowPredictor {
+	other := s.constant(n.trainVal)
 	return func(at int, rows []schemas.Row, x, outputs []float32) {
 		other(at, rows, x, outputs)
 		for i, r := range n.testRecords[at:][:len(rows)] {
-			if r.series < len(histories) && len(histories[r.series]) > 0 {
-				mean := recentMean(histories[r.series], window)
-				copy(outputs[i*s.outputs:], s.encodeLabel(r.row, mean))
+			if !math.IsNaN(r.forecasts[k] + r.time) {
+				copy(outputs[i*s.outputs:], s.encodeLabel(r.row, r.forecasts[k]))
 			}
 		}
 	}
@@ -97,7 +100,7 @@ func (s scorer) constant(records []*record) rowPredictor {
 func (r *Result) BaselineDescription() string {
 	switch {
 	case r.Series != nil:
-		return "the recent mean of each series"
+		return "the " + r.Series.best + " forecast of each series"
 	case r.Metric == "rmse":
 		return "always predict the mean"
 	case r.Metric == crossEntropy:

@@ -66,6 +66,9 @@ func loadFleet(c Config) (*fleet, error) {
 	}
 	markGroups(c.Schema, records)
 	f := &fleet{series: c.findSeries(records), immature: immature}
+	if c.Schema.History != nil && f.series == nil {
+		markEntities(c.Schema, records)
+	}
 	rng := rand.New(rand.NewPCG(c.Seed, 0))
 	shards, err := c.shards(records, rng)
 	if err != nil {
@@ -74,12 +77,15 @@ func loadFleet(c Config) (*fleet, error) {
 	if len(c.Files) == 1 && c.NodesBy != "" {
 		f.groups = groupsOf(shards)
 	}
+	if c.Schema.History != nil {
+		fillHistory(c.Schema, all, shards)
+	}
 	f.splitRows(c.Schema, shards, rng)
 	if len(f.evaluated) == 0 {
 		return nil, errors.New("no node has enough rows for both training and testing")
 	}
 	if f.testSplit.Newest && f.series != nil {
-		f.series.chooseWindow(c.Schema, f.trainVal())
+		f.series.forecast(c.Schema, records, f.trainVal())
 	} else {
 		f.series = nil
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/series"
 	"choir.example/internal/eval"
 	"choir.example/internal/present/format"
 )
@@ -92,11 +93,11 @@ func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 	for _, n := range nodes {
 		rows = append(rows, n.testRecords...)
 	}
-	all := [][]int32{denseIDs(len(rows), func(i int) int { return rows[i].series }),
-		denseIDs(len(rows), func(i int) int32 { return rows[i].group })}
+	all := [][]int32{series.DenseIDs(len(rows), func(i int) int { return rows[i].series }),
+		series.DenseIDs(len(rows), func(i int) int32 { return rows[i].group })}
 	if owner := columnOffset(s, func(c schemas.Column) bool { return c.Owner }); owner >= 0 {
 		// Group the rows by owner, such as a customer. Rows without one stay in their own groups.
-		all = append(all, denseIDs(len(rows), func(i int) [2]float64 {
+		all = append(all, series.DenseIDs(len(rows), func(i int) [2]float64 {
 			if id := rows[i].row[owner]; !math.IsNaN(id) {
 				return [2]float64{id, -1}
 			}
@@ -115,7 +116,7 @@ func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 	if starts = slices.Compact(starts); len(starts) < minGroups {
 		starts = times
 	}
-	return append(all, denseIDs(len(rows), func(i int) int {
+	return append(all, series.DenseIDs(len(rows), func(i int) int {
 		at, found := slices.BinarySearch(starts, rows[i].time)
 		if !found {
 			at--

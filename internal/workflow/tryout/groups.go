@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/series"
 )
 
 // markGroups sets each record's group and the group's start. Without a value in the schema's group
@@ -15,7 +16,7 @@ func markGroups(s *schemas.Schema, records []*record) {
 		hash        [16]byte
 	}
 	keys := schemas.GroupKeys(s)
-	numbers := denseIDs(len(records), func(i int) key {
+	numbers := series.DenseIDs(len(records), func(i int) key {
 		if keys != nil {
 			if hash, ok := keys.Of(records[i].row); ok {
 				return key{file: records[i].file, hash: hash}

@@ -29,9 +29,7 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 	if !m.measuresImportance() {
 		return nil
 	}
-	columns := slices.DeleteFunc(slices.Clone(s.Columns), func(c schemas.Column) bool {
-		return c.Name == s.Label || !c.Feature()
-	})
+	columns := inputsOf(s)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	sampleSize := min(maxRowsPerColumn, maxShuffledRows/len(columns))
 	share := float64(sampleSize) / float64(len(m.data.TestRows))
@@ -50,11 +48,36 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 	}
 	whole := shuffled(0, 0)
 	for _, c := range columns {
-		if loss := whole.advantage(shuffled(s.Place(c.Name))); loss > 0 {
-			all = append(all, Importance{c.Name, loss})
+		if loss := whole.advantage(shuffled(c.from, c.to)); loss > 0 {
+			all = append(all, Importance{c.name, loss})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Importance) int { return cmp.Compare(b.Loss, a.Loss) })
+	return all
+}
+
+// input is a part of a row that is shuffled as a whole.
+type input struct {
+	name     string
+	from, to int
+}
+
+// inputsOf returns the input columns. The history features of an entity count as one input, because
+// they are strongly correlated.
+func inputsOf(s *schemas.Schema) (all []input) {
+	for _, c := range s.Columns {
+		if c.Name != s.Label && c.Feature() && !c.FromHistory {
+			from, to := s.Place(c.Name)
+			all = append(all, input{c.Name, from, to})
+		}
+	}
+	if s.History != nil {
+		for _, entity := range s.History.By {
+			features := schemas.HistoryColumns(s, entity)
+			from, _ := s.Place(features[0].Name)
+			all = append(all, input{historyInput + entity, from, from + len(features)})
+		}
+	}
 	return all
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 
 	"choir.example/internal/data/readers"
@@ -19,17 +20,31 @@ type record struct {
 	// in the Config.NodesBy column. It may be empty.
 	nodeKey string
 	time    float64 // NaN if the row has no time
-	series  int     // series number, from 1; 0 if the rows are not time series
+	series  int     // series number, from 1; 0 without time series and history
 	group   int32   // see markGroups
 	start   float64 // the earliest time in the row's group, or NaN
+
+	forecasts [2]float64 // the baselines' forecasts for a row of a time series, or NaN
+}
+
+// unixSeconds converts the value of a time column, which may be missing or a date like 20260301.
+func unixSeconds(t float64) float64 {
+	if math.IsNaN(t) {
+		return t
+	}
+	return float64(schemas.StoredTime(t).Unix())
 }
 
 // readRecords returns the rows of all files. With a label delay, it includes the unlabelled rows.
 func (c Config) readRecords() (all []*record, err error) {
 	when := columnOffset(c.Schema, func(c schemas.Column) bool { return c.Kind == schemas.Time })
+	raw := schemas.WithoutHistoryColumns(c.Schema)
+	features := make([]float64, len(c.Schema.Columns)-len(raw.Columns)) // see fillHistory
+	c.Schema = raw
 	for i, file := range c.Files {
 		err := c.readRows(file, func(line int, row schemas.Row) error {
-			r := &record{row: row, file: i, line: line, time: math.NaN()}
+			r := &record{row: append(slices.Clip(row), features...), file: i, line: line,
+				time: math.NaN()}
 			if len(c.Files) > 1 {
 				r.nodeKey = file.Node
 			}
@@ -102,9 +117,9 @@ func (c Config) readColumn(name string, records []*record) ([]string, error) {
 
 // columnByLine returns the raw values of a file's column by line number.
 func (c Config) columnByLine(file File, name string) (map[int]string, error) {
-	texts := map[int]string{}
+	texts, s := map[int]string{}, schemas.WithoutHistoryColumns(c.Schema)
 	return texts, c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
-		return format.ColumnOf(f, file.Path, c.Schema, how, name, func(line int, text string) error {
+		return format.ColumnOf(f, file.Path, s, how, name, func(line int, text string) error {
 			texts[line] = strings.Clone(text) // or it would keep its whole line in memory
 			return nil
 		})

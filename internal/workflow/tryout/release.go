@@ -90,6 +90,7 @@ func CompareRelease(
 	if r.Models == nil {
 		return nil, errors.New(r.Warnings()[0])
 	}
+	f.addForecast(r.Best, r.BestModel.Federated)
 	// Unlike bestLocal, never choose on the test rows: with one node, they would select its model.
 	alone := r.selectLocal()
 	r.Release.Chosen, r.Models = alone.names[0], []*Model{r.BestModel}
@@ -120,7 +121,7 @@ func (c Config) fleetOf(s *nodesample.Sample) *fleet {
 	f.evaluated = f.nodes
 	markGroups(c.Schema, all)
 	if series := c.findSeries(all); series != nil && !s.Reserved {
-		series.chooseWindow(c.Schema, n.trainVal)
+		series.forecast(c.Schema, all, n.trainVal)
 		f.series = series
 	}
 	return f

@@ -2,12 +2,9 @@ package tryout
 
 import (
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"reflect"
 	"testing"
-
-	"choir.example/internal/testutil/tier"
 )
 
 const salesSchema = `{name: s, unit: row, label: sales, ignore: [code], columns: [
@@ -64,22 +61,5 @@ func TestOrderLinesAreNoSeries(t *testing.T) {
 		if series != (f.series != nil) {
 			t.Errorf("series %+v, want %v", f.series, series)
 		}
-	}
-}
-
-// Every series rises by 1 per day, a trend that no column captures. The mean of its last 7 days
-// equals the value on the fourth-last day, so the 10 test days are 4 to 13 above that mean.
-func TestTheRecentMeanIsTheTrivialAnswerOfASeries(t *testing.T) {
-	tier.Long.Require(t)
-	t.Parallel()
-	row := func(shop, i int) string {
-		return fmt.Sprintf("%s,%v,i%d,%d", day(i/6), i%5 == 0, i%6, 100*shop+10*(i%6)+i/6)
-	}
-	r := run(t, chain(t, salesSchema, "at,offer,item,sales", []int{300, 300}, row))
-	want := math.Sqrt((13*14*27 - 3*4*7) / 6 / 10.)
-	if math.Abs(r.Baseline.primary()-want) > .001 || r.Outcome != baselineWins ||
-		r.BestModel.ImprovedNodes() != "0 of 2" {
-		t.Errorf("trivial %v, want %.4f; %s gain; %s", r.Baseline, want,
-			r.BestModel.ImprovedNodes(), r.Verdict())
 	}
 }

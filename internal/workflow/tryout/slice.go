@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/data/series"
 	"choir.example/internal/eval"
 	"choir.example/model/task"
 	"choir.example/simulate/dataset"
@@ -154,7 +155,7 @@ func (s *Slice) gain(with, without []basket.Outcome, level float64) *Gain {
 		b = append(b, eval.RowScore{Value: others[i].Served, Weight: 1})
 	}
 	g := &Gain{Value: basketMetrics(own).advantage(basketMetrics(others))}
-	customers := denseIDs(len(own), func(i int) float64 { return own[i].Customer })
+	customers := series.DenseIDs(len(own), func(i int) float64 { return own[i].Customer })
 	interval := eval.ClusteredInterval{Confidence: level, MinClusters: minGroups}
 	if margin, ok := interval.Margin(a, b, customers); ok && slices.Max(customers)+1 >= minGroups {
 		g.setMargin(margin)

@@ -27,6 +27,10 @@ type Split struct {
 	// RowsWithoutTime counts the rows that have no time. They are treated as older than the test
 	// rows.
 	RowsWithoutTime int `json:"rows_without_time,omitempty"`
+	// With history features, GapRows counts the rows that do not train because their labels are
+	// unknown when the test rows begin. NoGap is true if there are too few rows to leave them out.
+	GapRows int  `json:"gap_rows,omitempty"`
+	NoGap   bool `json:"no_gap,omitempty"`
 	// SkippedNodes lists the nodes that are not evaluated because they have no test rows or no
 	// training rows.
 	SkippedNodes []string `json:"unjudged_nodes,omitempty"`
@@ -38,6 +42,9 @@ func (f *fleet) splitRows(s *schemas.Schema, shards []shard, rng *rand.Rand) {
 	d := &dataset.Dataset{Schema: s, Tables: s.Tables()}
 	f.data = d
 	cuts := f.testSplit.timeCutoffs(s, shards)
+	if cuts != nil && s.History != nil {
+		shards = f.testSplit.leaveGap(s, shards, cuts)
+	}
 	var all []schemas.Row
 	inTest, inValidation := heldOut{}, heldOut{}
 	for i, h := range shards {

@@ -68,13 +68,26 @@ func (r *Result) detectLeak(nodes []node) *Leak {
 	if skill < suspect && (skill < dependent || top.Loss < dependentShare*gain.Value) {
 		return nil
 	}
+	// A series' own past often explains most of it. Only a large gain over the baseline is suspect.
+	fromHistory := m.data.Schema.History != nil && strings.HasPrefix(top.Column, historyInput)
+	if fromHistory && r.Series != nil &&
+		m.Federated.primary() >= (1-dependentSkill)*r.Baseline.primary() {
+		return nil
+	}
 	text := fmt.Sprintf("%s %v is suspiciously good. ", r.metricTitle(), m.Federated)
 	if top.Column == "" {
 		return &Leak{Warning: text + "Check the data for label leakage and for duplicate rows."}
 	}
+	if fromHistory {
+		return &Leak{Warning: text + "The model relies most on the " + top.Column + ". Check that " +
+			"labels are known as soon as the horizon or label delay says, and that all inputs are known " +
+			"at prediction time."}
+	}
 	leak := &Leak{Column: top.Column}
 	for _, c := range r.mostImportant(maxSuspects, suspectShare) {
-		leak.Columns = append(leak.Columns, c.Column)
+		if schemas.ColumnIndex(m.data.Schema, c.Column) >= 0 {
+			leak.Columns = append(leak.Columns, c.Column)
+		}
 	}
 	text += fmt.Sprintf("The model relies most on column %s, which may leak the label. ", top.Column)
 	if others := leak.Columns[1:]; len(others) > 0 {

@@ -58,9 +58,21 @@ func (r *Result) SplitNotes() (all []string) {
 		all = append(all, fmt.Sprintf("Rows without a time (%d) are treated as older than the test rows.",
 			r.Split.RowsWithoutTime))
 	}
+	if r.Split.GapRows > 0 {
+		all = append(all, fmt.Sprintf("Rows whose label is unknown when the first test row is predicted "+
+			"(%d) count only as history.", r.Split.GapRows))
+	}
+	if r.Split.NoGap {
+		all = append(all, "The period is too short to end the training rows a horizon or label delay "+
+			"before the test rows, so the results may be optimistic.")
+	}
+	if r.History != nil && !r.nodePerFile && r.NodesBy == "" {
+		all = append(all, "History features read the whole file, because choir up serves it as one node.")
+	}
 	if s := r.Series; s != nil {
-		all = append(all, fmt.Sprintf("The rows form time series%s. The baseline predicts the mean of "+
-			"the last %d rows of each series before the test rows.", r.seriesColumns(), s.Window))
+		all = append(all, fmt.Sprintf("The rows form time series%s. Each test row is forecast %s ahead. "+
+			"The moving average has a window of %s.", r.seriesColumns(), s.Horizon,
+			format.Count(s.Window, "row")))
 	}
 	if names := r.Split.SkippedNodes; len(names) > 0 {
 		const maxShown = 5

@@ -27,6 +27,7 @@ type trial struct {
 	job   job.Description  // job settings with all defaults filled in
 	data  *dataset.Dataset // data set with the candidate's features
 	nodes []node           // nodes that have test rows
+	runs  int              // number of training runs; 0 means all three ways
 
 	federated federatedRun
 	// each node's personal model; an entry is nil if the node would serve the federated model
@@ -75,6 +76,33 @@ func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model,
 	m := t.evaluate(comparisonTask(labelTask, t.data))
 	m.candidate, m.Job = one, t.job
 	return m, nil
+}
+
+// servedScores is like runTrial, but trains and tests only the models that nodes would serve.
+func servedScores(ctx context.Context, c Config, f *fleet, one candidate) ([]scores, error) {
+	t, err := newTrial(c, f, one)
+	if err != nil {
+		return nil, err
+	}
+	t.runs = 1
+	if err := t.runFederation(ctx, withNodeColumn(t.data, f.nodes)); err != nil {
+		return nil, err
+	}
+	shared := t.federated.model
+	labelTask, err := task.OfModel(shared)
+	if err := cmp.Or(err, t.personalise(ctx)); err != nil {
+		return nil, err
+	}
+	s, p := scorer{labelTask, t.data, shared.Network.Outputs()}, shared.Predictor()
+	var perNode []scores
+	for i, own := range t.personal {
+		served := modelPredictor(p, nil)
+		if own != nil {
+			served = modelPredictor(p, own.Adjust)
+		}
+		perNode = append(perNode, s.test(&t.nodes[i], served))
+	}
+	return perNode, nil
 }
 
 // newTrial fills in the candidate's default job settings and prepares its features.
@@ -136,6 +164,6 @@ func (t *trial) updateProgress(change func()) {
 	defer t.mu.Unlock()
 	change()
 	if t.Progress != nil {
-		t.Progress(t.name, t.done, len(t.nodes)+2, t.round)
+		t.Progress(t.name, t.done, cmp.Or(t.runs, len(t.nodes)+2), t.round)
 	}
 }

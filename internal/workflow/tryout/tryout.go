@@ -101,6 +101,8 @@ type Result struct {
 	// fields are set only if the schema has text encoders.
 	Hashed         *Model `json:"hashed,omitempty"`
 	GainOverHashed *Gain  `json:"gain_over_hashed,omitempty"`
+	// History is set only if the schema has history features.
+	History *History `json:"history,omitempty"`
 	// Importance lists the columns that the best model relies on, most important first.
 	Importance []Importance `json:"importance,omitempty"`
 	Leak       *Leak        `json:"leak,omitempty"`
@@ -210,12 +212,18 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 			r.BestModel, r.Best, r.task = m, m.Name, m.task
 		}
 		r.Models = append(r.Models, m)
+		f.addForecast(m.Name, m.Federated)
 	}
 	if r.BestModel == nil {
 		return nil, errors.Join(failures...)
 	}
 	r.compare(f)
 	r.Unsure = r.BestModel.suggestUnsure(f.evaluated)
+	if c.Schema.History != nil {
+		if err := r.compareHistory(ctx, c, f); err != nil {
+			return nil, err
+		}
+	}
 	if hashed != nil {
 		return r, r.compareHashed(ctx, c, hashed)
 	}

@@ -166,9 +166,12 @@ func (r *Result) Reason() string {
 			"classes. Try again with more rows.", minGroups)
 	case r.Outcome == tooFewRows:
 		return "Try again with more rows."
+	case r.Outcome == baselineWins && r.Series != nil && r.BestModel.data.Schema.History != nil:
+		return trivial + " Use the " + r.Series.best + " forecast, or add columns that explain the " +
+			"changes, such as prices and promotions."
 	case r.Outcome == baselineWins && r.Series != nil:
-		return trivial + " The models do not see earlier values of a series, because choir does not " +
-			"create lag features. Add lag columns to the files, or use the recent mean as your forecast."
+		return trivial + " The models do not see earlier values of a series, because the schema has " +
+			"no history; see docs/how-to/history.md."
 	case r.Outcome == baselineWins:
 		return trivial + " Either the columns carry too little information about the label, or there " +
 			"are too few rows. The comments in the schema list the columns that were ignored."

@@ -156,6 +156,10 @@ func (w *draftWriter) schema(d *infer.Draft) {
 		w.line("labelDelay: ", s.LabelDelay, "a label counts once it is reported this long after the "+
 			"row's time")
 	}
+	if s.History != nil {
+		w.line("history: ", s.History, "each node computes inputs from the earlier rows of these "+
+			"entities; see docs/how-to/history.md")
+	}
 	if s.Baskets {
 		w.line("baskets: ", true, "the rows of one order, or of one customer and time, form a basket")
 	}

@@ -21,6 +21,8 @@ type DraftFlags struct {
 	Inherit    []string `help:"A column whose empty cells take the value from the first row of their group, or none. Can be repeated. Default: inferred." placeholder:"COLUMN" sep:"none"`
 	Owner      string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred." placeholder:"COLUMN"`
 	Baskets    bool     `help:"Treat the rows as a purchase log for a recommender. --label is the item, and --owner is the customer. Default: inferred."`
+	History    []string `help:"The entities whose earlier rows become inputs, such as customer,store+item,node, or none. Their ids stay on the node. Default: inferred for forecasts and with --label-delay." placeholder:"ENTITY"`
+	Horizon    string   `help:"How far ahead to forecast time series: a number of steps, or a duration such as 7d. Default: one step in choir try and in a replay." placeholder:"N"`
 }
 
 // Given reports whether any of the flags is set.
@@ -29,7 +31,7 @@ func (f DraftFlags) Given() bool { return !reflect.ValueOf(f).IsZero() }
 // inferOptions returns the options for inferring a schema.
 func (from SchemaSource) inferOptions() infer.JointOptions {
 	return infer.JointOptions{DraftOptions: from.Draft, Choices: infer.Choices(from.DraftFlags),
-		AnyTime: from.Dated, Identify: from.ForTable}
+		AnyTime: from.Dated, Identify: from.ForTable, Forecast: from.Draft.Assume}
 }
 
 // refuseDraftFlags returns an error if a flag would change a draft, although the user has supplied
@@ -44,6 +46,7 @@ func (from SchemaSource) refuseDraftFlags() error {
 		return nil
 	}
 	return usererr.Usage("--filled, --since, --time, --label-delay, --ignore, --keep, --key, --group, "+
-		"--inherit and --baskets change a drafted schema, but not one that you supply",
+		"--inherit, --history, --horizon and --baskets change a drafted schema, but not one that you "+
+		"supply",
 		"make the change in the schema file, or omit --schema")
 }

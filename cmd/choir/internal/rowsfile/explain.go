@@ -26,6 +26,7 @@ func explainChoices(t *cli.Terminal, d *infer.Draft, flags DraftFlags, guessed s
 	e.label(guessed)
 	e.dates()
 	e.groups()
+	e.history()
 	for _, remark := range d.Remarks {
 		e.note("%s", remark)
 	}
@@ -134,6 +135,20 @@ func (e explainer) groups() {
 	if facts != nil {
 		e.note("rows with the same %s %s; change this with %s", group, strings.Join(facts, ", and "),
 			strings.Join(flags, ", and "))
+	}
+}
+
+func (e explainer) history() {
+	h := e.d.Schema.History
+	if h == nil {
+		return
+	}
+	if e.flags.History == nil {
+		e.note("the history of each %s is an input; choose other entities with --history A,B, or pass "+
+			"--history none", strings.Join(h.By, " and each "))
+	}
+	if h.Horizon != "" && e.flags.Horizon == "" {
+		e.note("the model forecasts one step (%s) ahead; change this with --horizon STEPS", h.Step)
 	}
 }
 

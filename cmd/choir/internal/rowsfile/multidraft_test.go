@@ -82,7 +82,8 @@ func draftChainFrom(
 	for i, text := range files {
 		shops = append(shops, shopsfile.Shop{File: write(fmt.Sprintf("%c.csv", 'a'+i), text)})
 	}
-	source.Draft = infer.DraftOptions{Label: cmp.Or(source.Draft.Label, "back"), Assume: true}
+	source.Draft = infer.DraftOptions{Label: cmp.Or(source.Draft.Label, "back"), Assume: true,
+		NodesBy: source.Draft.NodesBy}
 	if schema != "" {
 		source.Schema = write("own.yaml", schema)
 	}

@@ -133,10 +133,7 @@ func ignorePeriod(d *infer.Draft, name string) bool {
 	if at < 0 {
 		return false
 	}
-	name = s.Columns[at].Name
-	d.Ignored = append(d.Ignored, infer.Ignored{Name: name, Why: "it only identifies the " +
-		"row's period"})
-	s.Columns, s.Ignore = slices.Delete(s.Columns, at, at+1), append(s.Ignore, name)
+	infer.Exclude(d, s.Columns[at].Name, "it only identifies the row's period")
 	return true
 }
 

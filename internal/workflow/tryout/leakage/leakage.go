@@ -105,7 +105,9 @@ func candidates(d *infer.Draft) (inputs, dates []schemas.Column) {
 		return nil, nil
 	}
 	for _, c := range s.Columns {
-		if c.Feature() && c.Name != s.Label && c.Of == "" {
+		// An entity that is assigned after the outcome, such as a courier, leaks through its history.
+		isEntity := c.Entity && !c.Key && !c.Group && s.History != nil && s.History.Horizon == ""
+		if isEntity || c.Feature() && c.Name != s.Label && c.Of == "" {
 			inputs = append(inputs, c)
 		}
 	}

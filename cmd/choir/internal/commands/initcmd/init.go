@@ -34,6 +34,8 @@ type Command struct {
 	Plain   bool     `help:"Do not use secure aggregation. The coordinators then see each party's updates."`
 	Ignore  []string `help:"Leave out this column. Can be repeated." placeholder:"COLUMN" sep:"none"`
 	Keep    []string `help:"Use this column although some drafts ignore it. Can be repeated." placeholder:"COLUMN" sep:"none"`
+	History []string `help:"The entities whose earlier rows become inputs, such as customer,store+item,node, or none. Default: those of all drafts." placeholder:"ENTITY"`
+	Horizon string   `help:"How far ahead to forecast: a number of steps, or a duration such as 7d. Default: the longest horizon of the drafts." placeholder:"N"`
 	Force   bool     `help:"Overwrite the files of an earlier choir init."`
 }
 
@@ -63,7 +65,8 @@ func (c *Command) Run(t *cli.Terminal) error {
 		return err
 	}
 	schema, warnings, err := merge.Drafts(drafts,
-		merge.Options{Name: name, Ignore: c.Ignore, Keep: c.Keep, SameName: infer.SameName})
+		merge.Options{Name: name, Ignore: c.Ignore, Keep: c.Keep, SameName: infer.SameName,
+			History: c.History, Horizon: c.Horizon})
 	if err != nil {
 		return usererr.WithHint(fmt.Errorf("the drafts conflict:\n%w", err), "ask the parties for "+
 			"corrected drafts, or leave out a column with --ignore COLUMN")

@@ -79,7 +79,13 @@ func printResult(w io.Writer, r *tryout.Result) error {
 	if r.OpenRows != nil {
 		fmt.Fprintf(w, "target leakage: %s\n", r.OpenRows.Summary())
 	}
+	if err := printForecasts(w, r.Series); err != nil {
+		return err
+	}
 	fmt.Fprintln(w)
+	if note := r.HistoryNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
 	if note := r.RareClassNote(); note != "" {
 		fmt.Fprintln(w, note)
 	}
@@ -98,6 +104,20 @@ func printResult(w io.Writer, r *tryout.Result) error {
 	}
 	_, err := fmt.Fprintln(w, verdict)
 	return err
+}
+
+// printForecasts compares the federated models with the baselines. s may be nil.
+func printForecasts(w io.Writer, s *tryout.Series) error {
+	if s == nil {
+		return nil
+	}
+	fmt.Fprintf(w, "\nForecasts %s ahead (WAPE is the absolute error as a share of the total):\n",
+		s.Horizon)
+	table := cli.NewTable("FORECAST", "RMSE", "WAPE")
+	for _, f := range s.Forecasts {
+		table.Add(f.Name, f.Metrics, f.FormatWAPE())
+	}
+	return table.Print(w, "")
 }
 
 // printSlices prints the table and the verdict for a basket recommender.

@@ -71,6 +71,9 @@ for each file.
 Columns that are filled in only after the outcome make a model look better than it is. To find
 them, the command compares the labelled rows with open rows: those without a label, or --open FILE.
 
+The earlier rows of an item or a customer become inputs if the rows are time series, or if you pass
+--label-delay. See --history, --horizon and docs/how-to/history.md.
+
 With --encoder, a pretrained model encodes the text columns. It is downloaded once, and the results
 also compare it with hashed n-grams; see docs/how-to/encoder.md.
 

@@ -91,8 +91,8 @@ func TestSeriesArePrinted(t *testing.T) {
 			return fmt.Sprintf("%s,%v,i%d,%d", day(i/6), i%5 == 0, i%6, 100*node+10*(i%6)+i/6)
 		})
 	wantPrinted(t, r, "the newest rows, with at from "+day(40), "series by file and item",
-		"(the recent mean of each series)", "No model is better than the baseline.",
-		"does not create lag features")
+		"(the moving average forecast of each series)", "No model is better than the baseline.",
+		"the schema has no history", "Forecasts 1d ahead", "seasonal naive")
 }
 
 // choir up submits the job file, so the file must contain the settings that choir try used.

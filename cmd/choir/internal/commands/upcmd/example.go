@@ -66,8 +66,13 @@ func predictExample(
 	for _, c := range schema.Columns {
 		i := slices.IndexFunc(known.Inputs, func(in tensor) bool { return in.Name == c.Name })
 		enough := len(e.Inputs) >= maxExampleInputs || schema.Baskets
-		if i < 0 || c.Of != "" || c.Key || c.Owner || enough && !c.Required ||
-			schema.Baskets && !c.Feature() {
+		if c.Entity {
+			e.Inputs = append(e.Inputs, tensor{c.Name, "BYTES", []int{1}, []any{exampleOwner}})
+			continue
+		}
+		c.Required = c.Required || c.Kind == schemas.Time && schema.History != nil
+		if i < 0 || c.Of != "" || c.Key && schema.History == nil || c.Owner || c.FromHistory ||
+			enough && !c.Required || schema.Baskets && !c.Feature() {
 			continue
 		}
 		if value := exampleValue(c, known.Inputs[i].Datatype); value != nil {

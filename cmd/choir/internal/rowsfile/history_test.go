@@ -1,0 +1,104 @@
+package rowsfile
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/workflow/tryout/leakage"
+)
+
+// seriesFile returns 40 steps of each store and item, with a few gaps.
+func seriesFile(stores, items int, at func(step int) string) string {
+	rng := rand.New(rand.NewPCG(1, 2))
+	return rows("date,store,item,noise,discount,back", 38*stores*items, func(i int) string {
+		i += i / 19
+		discount := rng.Float64()
+		return fmt.Sprintf("%s,s%d,sku%d,%.2f,%.2f,%.2f", at(i/stores/items), i/items%stores, i%items,
+			rng.Float64(), discount, 9*discount+9*rng.Float64())
+	})
+}
+
+func stepping(months, days, hours int, layout string) func(int) string {
+	zone, _ := time.LoadLocation("Europe/Berlin") // daylight saving time starts on 29 March 2020
+	return func(n int) string {
+		return time.Date(2020, 3, 28, 0, 0, 0, 0, zone).AddDate(0, n*months, n*days).
+			Add(time.Duration(n*hours) * time.Hour).Format(layout)
+	}
+}
+
+// paymentsFile returns 60 days of payments, and then `open` payments without a courier and a label.
+func paymentsFile(open int) string {
+	rng := rand.New(rand.NewPCG(1, 2))
+	return rows("date,customer_id,terminal,courier_id,amount,back", 1200+open, func(i int) string {
+		amount := 100 * rng.Float64()
+		courier, label := fmt.Sprint(70000+rng.IntN(40)), fmt.Sprint(amount*rng.Float64() > 40)
+		if i >= 1200 {
+			courier, label = "", ""
+		}
+		return fmt.Sprintf("%s,c%d,T%d,%s,%.2f,%s", stepping(0, 1, 0, time.DateOnly)(i/20),
+			rng.IntN(200), rng.IntN(150), courier, amount, label)
+	})
+}
+
+func TestDraftsChooseAHistory(t *testing.T) {
+	daily := stepping(0, 1, 0, time.DateOnly)
+	sales, payments := seriesFile(3, 4, daily), paymentsFile(0)
+	for name, c := range map[string]struct {
+		file, nodesBy string
+		flags         DraftFlags
+		want, not     string // parts of the schema, the notes or the error; "|" separates those wanted
+	}{
+		"a node for each store": {file: sales, nodesBy: "store", not: "sku1",
+			want: "{by: [item], number: discount, horizon: 1d, step: 1d}|key is date and item and store"},
+		"one node":        {file: sales, want: "by: [item+store]", not: "s1"},
+		"grouped nodes":   {file: seriesFile(101, 2, daily), nodesBy: "store", want: "by: [store+item]"},
+		"one series each": {file: seriesFile(3, 1, daily), nodesBy: "store", want: "by: [node]"},
+		"hours": {file: seriesFile(1, 1, stepping(0, 0, 1, time.RFC3339)),
+			flags: DraftFlags{Horizon: "24"}, want: "horizon: 1d, step: 1h|the key is date:"},
+		"local days": {file: seriesFile(1, 4, stepping(0, 1, 0, time.RFC3339)), want: "step: 1d"},
+		"weeks": {file: seriesFile(1, 4, stepping(0, 7, 0, "20060102")),
+			flags: DraftFlags{Horizon: "14d"}, want: "horizon: 14d, step: 7d"},
+		"months": {file: seriesFile(1, 4, stepping(1, 0, 0, time.DateOnly)),
+			flags: DraftFlags{Horizon: "3"}, want: "horizon: 90d, step: 30d"},
+		"none": {file: sales, flags: DraftFlags{History: []string{"none"}}, want: "sku1", not: "history"},
+		"chosen": {file: sales, flags: DraftFlags{History: []string{"Store+item", "node"}},
+			want: "by: [store+item, node]"},
+		"half a step": {file: sales, flags: DraftFlags{Horizon: "36h"}, want: "series' step of 1d"},
+		"unknown":     {file: sales, flags: DraftFlags{History: []string{"itme"}}, want: "has no column"},
+		"the label":   {file: sales, flags: DraftFlags{History: []string{"back"}}, want: "cannot be an"},
+		"events": {file: payments, flags: DraftFlags{LabelDelay: "7d"}, not: "T1",
+			want: "{by: [customer_id, terminal, courier_id], number: amount}"},
+		"a late entity": {file: paymentsFile(40), flags: DraftFlags{LabelDelay: "7d"},
+			want: "by: [customer_id, terminal]|courier_id  # target leakage"},
+		"no owner": {file: payments, want: "by: [terminal]",
+			flags: DraftFlags{LabelDelay: "7d", Owner: "none", Ignore: []string{"courier_id"}}},
+		"no delay": {file: payments, want: "such as --label-delay 30d", not: "history:"},
+		"a long delay": {file: payments, flags: DraftFlags{LabelDelay: "30d"},
+			want: "less than 3 label delays", not: "history:"},
+		"events with a horizon": {file: payments, flags: DraftFlags{Horizon: "7"},
+			want: "--horizon requires time series"},
+		"entities without a delay": {file: payments, flags: DraftFlags{History: []string{"terminal"}},
+			want: "--history requires --label-delay"},
+	} {
+		d, err := draftChainFrom(t, SchemaSource{Flags: &Flags{}, DraftFlags: c.flags,
+			Draft: infer.DraftOptions{NodesBy: c.nodesBy, Assume: true},
+			Review: func(d *infer.Draft, shops []shopsfile.Shop) error {
+				_, err := leakage.Review(d, leakage.Config{Files: []leakage.File{{Path: shops[0].File}}})
+				return err
+			}}, "", c.file)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = string(d.Text) + d.warned
+		}
+		for want := range strings.SplitSeq(c.want, "|") {
+			if !strings.Contains(got, want) || c.not != "" && strings.Contains(got, c.not) {
+				t.Errorf("%s: want %q and not %q in\n%s", name, want, c.not, got)
+			}
+		}
+	}
+}

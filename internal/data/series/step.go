@@ -1,0 +1,48 @@
+package series
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"choir.example/internal/config/setting"
+	"choir.example/internal/usererr"
+)
+
+const day = 24 * time.Hour
+
+// roundStep rounds a typical gap to the largest unit of which it is nearly a multiple.
+func roundStep(seconds float64) time.Duration {
+	gap := time.Duration(seconds) * time.Second
+	for _, unit := range []time.Duration{30 * day, day, time.Hour, time.Minute} {
+		if step := gap.Round(unit); (step - gap).Abs() < gap/20 {
+			return step
+		}
+	}
+	return gap
+}
+
+// Format formats a step or a horizon as a schema does, such as 7d.
+func Format(d time.Duration) string {
+	for i, unit := range []time.Duration{day, time.Hour, time.Minute} {
+		if d%unit == 0 {
+			return fmt.Sprintf("%d%c", d/unit, "dhm"[i])
+		}
+	}
+	return d.String()
+}
+
+// Horizon converts the value of --horizon, a number of steps or a duration, to a schema's horizon.
+func Horizon(flag string, step time.Duration) (string, error) {
+	const maxHorizon = 3650 * day
+	horizon, _ := setting.ParseDuration(flag)
+	if n, err := strconv.Atoi(flag); err == nil && n > 0 && time.Duration(n) <= maxHorizon/step {
+		horizon = time.Duration(n) * step
+	}
+	if horizon <= 0 || horizon > maxHorizon || horizon%step != 0 {
+		return "", usererr.Usage(fmt.Sprintf("--horizon is %q; expected a number of steps, or a "+
+			"multiple of the series' step of %s, up to ten years", flag, Format(step)),
+			"for two steps, pass --horizon 2 or --horizon "+Format(2*step))
+	}
+	return Format(horizon), nil
+}
