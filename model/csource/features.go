@@ -60,7 +60,11 @@ func (p *program) number(t *schemas.Statistics, f field, to string, zero []bool)
 	if pieces != nil && pieces.Origin != 0 {
 		value += " - " + p.double(pieces.Origin)
 	}
-	switch t.Schema().Inputs() {
+	inputs := t.Schema().Inputs()
+	if inputs == schemas.InputsBins && pieces == nil { // the level or scale of a series
+		inputs = schemas.InputsStandard
+	}
+	switch inputs {
 	case schemas.InputsStandard:
 		if f.LongTail {
 			value = "$log1p(" + value + ")"

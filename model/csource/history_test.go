@@ -18,6 +18,12 @@ func historySchema() *schemas.Schema {
 	return s.WithoutKeys()
 }
 
+func forecastSchema() *schemas.Schema {
+	s := schemaOf(number, []schemas.Column{{Name: "at", Kind: schemas.Time}})
+	s.History = &schemas.History{By: []string{"node"}, Horizon: "1d", Step: "1d"}
+	return s.WithoutKeys()
+}
+
 func TestPythonWarnsOfAbsentHistory(t *testing.T) {
 	tier.Python.Require(t)
 	m := newModel(historySchema(), schemas.InputsStandard, perceptron)

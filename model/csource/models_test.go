@@ -214,6 +214,7 @@ func models(t *testing.T) map[string]*model.Model {
 		"trees_none":    newModel(plain(number), schemas.InputsBins, model.Architecture{Name: "trees"}),
 		"hostile":       hostileModel(hostileNames),
 		"history":       newModel(historySchema(), schemas.InputsPiecewise, perceptron),
+		"forecast":      newModel(forecastSchema(), schemas.InputsBins, withWindow(boosted)),
 		"history_trees": newModel(historySchema(), schemas.InputsBins, boosted),
 	}
 	all["standard"].Alert, all["piecewise"].Unsure = .5, .42

@@ -3,6 +3,7 @@ package csource
 import (
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/forest"
@@ -93,6 +94,10 @@ func (p *program) boosted(m *model.Model, x vector) (vector, error) {
 	p.emit(walkBoosted, len(roots), indices(p, roots), indices(p, g.rightOffsets),
 		indices(p, g.inputs),
 		indices(p, g.conditions), x.name, firstSet, p.bytes(g.sets), y.name, p.floats(g.values), y.len)
+	if level := schemas.LevelInput(m.Schema); level > 0 {
+		p.emit("for (long i = 0; i < %d; i++) %[2]s[i] = %[3]s[%[4]d] + (1 + %[3]s[%[5]d]) * %[2]s[i];",
+			y.len, y.name, x.name, level, level+1)
+	}
 	return y, nil
 }
 

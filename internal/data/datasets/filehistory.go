@@ -68,7 +68,8 @@ func LackHistory(s *schemas.Schema, rows []schemas.Row) bool {
 // checkLabelMeans returns an error if none of the rows knows an earlier label of some entity.
 func checkLabelMeans(s *schemas.Schema, name string, rows []schemas.Row) error {
 	for _, c := range s.Columns {
-		if !c.FromHistory || !strings.HasSuffix(c.Name, "_mean_all") {
+		if !c.FromHistory ||
+			!strings.HasSuffix(c.Name, "_mean_all") && !strings.HasSuffix(c.Name, "_level") {
 			continue
 		}
 		at, _ := s.Place(c.Name)

@@ -27,16 +27,15 @@ type timing struct {
 }
 
 func timingOf(s *schemas.Schema) timing {
-	t := timing{step: day, rowAge: 1}
-	if horizon, step := schemas.HorizonAndStep(s.History); horizon > 0 {
-		t.step, t.season = int64(step/time.Second), int64(Season(step)/time.Second)
-		t.rowAge = int64(horizon/time.Second) - t.step/slotsPerStep
+	delay := int64(schemas.LabelDelay(s) / time.Second)
+	if !schemas.IsForecast(s) {
+		return timing{step: day, rowAge: 1, labelAge: max(delay, 1)}
 	}
+	horizon, step := schemas.HorizonAndStep(s.History)
+	t := timing{step: int64(step / time.Second), season: int64(Season(step) / time.Second)}
+	t.rowAge = int64(horizon/time.Second) - t.step/slotsPerStep
 	// A forecast is made one horizon before its row, and the label delay counts back from then.
-	t.labelAge = max(int64(schemas.LabelDelay(s)/time.Second), 1)
-	if t.season > 0 {
-		t.labelAge = t.rowAge + int64(schemas.LabelDelay(s)/time.Second)
-	}
+	t.labelAge = t.rowAge + delay
 	return t
 }
 
@@ -131,7 +130,7 @@ func (r *Recipe) fill(x *Index, row schemas.Row, k int, at int64) bool {
 	}
 	f = append(f, labels.mean())
 	if r.season > 0 {
-		f = append(f, r.seasonalMean(p, at))
+		f = r.relative(append(f, r.seasonalMean(p, at)))
 	} else {
 		for _, steps := range windows {
 			f = append(f, float64(rows-p.rows(seen-steps*r.step)))
@@ -145,8 +144,26 @@ func (r *Recipe) fill(x *Index, row schemas.Row, k int, at int64) bool {
 	for i, value := range f {
 		c := &r.columns[k*r.width+i]
 		f[i] = min(max(value, c.Min), c.Max)
+		if math.IsNaN(value) { // the bits of a computed NaN differ between processors
+			f[i] = math.NaN()
+		}
 	}
 	return true
+}
+
+// relative replaces the five means of a series with features that mostly do not depend on its size.
+func (r *Recipe) relative(means []float64) []float64 {
+	last, seven, longer, all, season := means[0], means[1], means[2], means[3], means[4]
+	level := seven
+	if math.IsNaN(level) {
+		level = all
+	}
+	scale := math.Abs(level)
+	unit := scale + float64(schemas.ScaleFloor*math.Abs(all))
+	if r.columns[0].LongTail { // the logarithm of the label is relative already
+		scale = math.NaN()
+	}
+	return append(means[:0], seven, last/unit, longer/unit, all/unit, season/unit, level, scale)
 }
 
 // seasonalMean returns the mean label at the same step of the last seasons that are known.

@@ -76,6 +76,16 @@ func near(a, b []float64) bool {
 	return slices.EqualFunc(a, b, func(a, b float64) bool { return a != a && b != b || math.Abs(a-b) < 1e-4 })
 }
 
+// ofSeries returns the features of a positive series with the given means.
+func ofSeries(last, seven, longer, all, season float64) []float64 {
+	level := seven
+	if level != level {
+		level = all
+	}
+	ratio := func(mean float64) float64 { return min(mean/(level+all/10), 10) }
+	return []float64{seven, ratio(last), ratio(longer), ratio(all), ratio(season), level, level}
+}
+
 // naive computes one entity's features from their definitions. Ages are in days.
 func naive(rows []schemas.Row, row schemas.Row, series bool, entity ...int) []float64 {
 	mean := func(column int, in func(age float64) bool) (mean, n float64) {
@@ -102,7 +112,7 @@ func naive(rows []schemas.Row, row schemas.Row, series bool, entity ...int) []fl
 	}
 	if series {
 		m, _ := mean(yAt, func(age float64) bool { return slices.Contains([]float64{7, 14, 21, 28}, age) })
-		f = append(f, m)
+		f = ofSeries(f[0], f[1], f[2], f[3], m)
 	} else {
 		since := 999.0
 		mean(timeAt, func(age float64) bool {
@@ -114,7 +124,8 @@ func naive(rows []schemas.Row, row schemas.Row, series bool, entity ...int) []fl
 		f = append(append(f, counts...), since)
 	}
 	usual, _ := mean(xAt, between(seen, 28))
-	if f = append(f, row[xAt]-usual); counts[3] == 0 {
+	f = append(f, row[xAt]-usual)
+	if counts[3] == 0 {
 		return slices.Repeat([]float64{nan}, len(f))
 	}
 	return f
@@ -155,7 +166,8 @@ func TestFeaturesArePointInTimeCorrect(t *testing.T) {
 			unknownChanged, knownChanged, atThatTime := NewIndex(s), NewIndex(s), NewIndex(s)
 			for _, o := range rows {
 				age, a, b := row[timeAt]-o[timeAt], slices.Clone(o), o
-				if a[yAt] = 1000 * rng.Float64(); age >= c.labelAge {
+				a[yAt] = 1000 * rng.Float64()
+				if age >= c.labelAge {
 					a, b = b, a
 				}
 				unknownChanged.Add(s, a, true)
@@ -193,7 +205,8 @@ func TestEditsEqualARebuild(t *testing.T) {
 			rows = append(rows, source[rng.IntN(len(source))]) // may be a duplicate
 			x.Add(s, rows[len(rows)-1], true)
 		}
-		if row := source[step%len(source)]; rng.IntN(8) == 0 {
+		if rng.IntN(8) == 0 {
+			row := source[step%len(source)]
 			if got, want := features(x, row), features(indexOf(s, rows), row); slices.Compare(got, want) != 0 {
 				t.Fatalf("step %d: got\n%v, want\n%v", step, got, want)
 			}
@@ -225,7 +238,7 @@ func TestCalendarSteps(t *testing.T) {
 		NewRecipe(s).FillAll(rows)
 		for _, row := range rows[4*int(c.season):] {
 			i := row[yAt]
-			want := []float64{i - 1, i - 4, i - 14.5, (i - 1) / 2, i - 2.5*c.season}
+			want := ofSeries(i-1, i-4, i-14.5, (i-1)/2, i-2.5*c.season)
 			if got := NewRecipe(s).Features(row); !near(got, want) {
 				t.Fatalf("step %s, row %v: got %v, want %v", step, i, got, want)
 			}

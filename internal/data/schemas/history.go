@@ -33,6 +33,7 @@ const (
 
 	maxHistoryRows = 1e6
 	maxHistoryDays = 1e4
+	maxRatio       = 10
 )
 
 // EntityColumns returns the names of the columns that identify an entity of History.By. It returns
@@ -60,10 +61,13 @@ func HistoryColumns(s *Schema, entity string) (columns []Column) {
 	if label.Kind == Boolean {
 		label.Max = 1
 	}
-	add(label, "mean_1", "mean_7", "mean_28", "mean_all")
 	if s.History.Horizon != "" {
-		add(label, "mean_season")
+		add(label, "mean_7")
+		add(Column{Min: -maxRatio, Max: maxRatio}, "ratio_1", "ratio_28", "ratio_all", "ratio_season")
+		add(label, levelFeature)
+		add(Column{Max: max(-label.Min, label.Max)}, scaleFeature)
 	} else {
+		add(label, "mean_1", "mean_7", "mean_28", "mean_all")
 		add(Column{Max: maxHistoryRows, LongTail: true}, "rows_1", "rows_7", "rows_28", "rows_all")
 		add(Column{Max: maxHistoryDays, LongTail: true}, "days_since")
 	}
@@ -159,6 +163,9 @@ func (s *Schema) checkHistory() error {
 	}
 	return s.checkHistoryColumns(features)
 }
+
+// IsForecast reports whether the rows are series with a history.
+func IsForecast(s *Schema) bool { return s.History != nil && s.History.Horizon != "" }
 
 // HorizonAndStep returns the durations of a valid History. Both are 0 for events.
 func HorizonAndStep(h *History) (horizon, step time.Duration) {

@@ -217,6 +217,7 @@ func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 		t.columns = append(t.columns, cs)
 		at += c.statLen()
 	}
+	t.standardiseLevels()
 	return t, nil
 }
 

@@ -111,7 +111,7 @@ func (s *Schema) Inputs() string {
 type Bin struct {
 	// Count is the number of bins. The input is an integer from 1 to Count, or 0 for a missing
 	// value. A numeric column with few distinct values leaves the last bins empty. Count is 0 for
-	// the inputs of an id, text or sequence column.
+	// the inputs of an id, text or sequence column, and for the level and scale of a series.
 	Count   int
 	Ordered bool // whether a higher bin holds higher values
 }
@@ -124,7 +124,7 @@ func (s *Schema) Bins() (bins []Bin) {
 	}
 	for c := range s.featureColumns {
 		b := Bin{Count: c.choices()}
-		if c.Kind == Numeric {
+		if s.hasQuantiles(c) {
 			b = Bin{Count: s.view.bins, Ordered: true}
 		}
 		bins = append(bins, slices.Repeat([]Bin{b}, s.width(c))...)
@@ -141,10 +141,10 @@ func (s *Schema) featureColumns(yield func(*Column) bool) {
 	}
 }
 
-// numbers returns the number of numeric feature columns, excluding pixels.
+// numbers returns the number of numeric feature columns, excluding pixels and unbinned levels.
 func (s *Schema) numbers() (n int) {
 	for c := range s.featureColumns {
-		if c.Kind == Numeric && s.Image == nil {
+		if c.Kind == Numeric && s.Image == nil && !s.isLevelOrScale(c) {
 			n++
 		}
 	}
@@ -153,7 +153,8 @@ func (s *Schema) numbers() (n int) {
 
 // hasQuantiles reports whether the column is encoded as quantile bins or ramps.
 func (s *Schema) hasQuantiles(c *Column) bool {
-	return s.view.cuts() && c.Kind == Numeric && s.Image == nil && c.Name != s.Label && c.Feature()
+	return s.view.cuts() && c.Kind == Numeric && s.Image == nil && c.Name != s.Label && c.Feature() &&
+		!s.isLevelOrScale(c)
 }
 
 // choices returns the number of possible values of a boolean or category column, or 0 for other

@@ -85,7 +85,7 @@ func UnusedColumnsNote(view *schemas.Schema) string {
 	var names []string
 	columns := view.FeatureColumns()
 	for i, b := range view.Bins() {
-		if b.Count == 0 {
+		if b.Count == 0 && !columns[i].FromHistory {
 			names = append(names, columns[i].Name)
 		}
 	}

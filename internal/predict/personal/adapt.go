@@ -83,8 +83,9 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		outOfFold.groups = e.train.countGroups()
 	}
 	// Train the local trees from scratch. Their weight in the personal model is selected on the
-	// validation rows. Without such rows the weight would be 0, so training is skipped.
-	if len(e.columns) > 0 && effectiveRows > 0 {
+	// validation rows. Without such rows the weight would be 0, so training is skipped. A forecast
+	// has no local trees, because they cannot follow a trend, which validation rows would not show.
+	if len(e.columns) > 0 && effectiveRows > 0 && !schemas.IsForecast(e.release.Schema) {
 		m.Local.Start = e.label.baselineMargins(train.y)
 		m.Local.Trees = grow(newBooster(localTreeParams(), e.label, e.columns, train,
 			slices.Repeat(m.Local.Start, len(train.y))), slices.Max(localTreeCounts()))

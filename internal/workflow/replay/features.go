@@ -68,17 +68,12 @@ func (q query) feature(k int) any {
 }
 
 // movingAverage returns the mean label of the last seven known steps of the first entity, or NaN.
-func (q query) movingAverage() float64 {
-	const mean7 = 1 // see schemas.HistoryColumns
-	return q.features[mean7]
-}
-
-func isForecast(s *schemas.Schema) bool { return s.History != nil && s.History.Horizon != "" }
+func (q query) movingAverage() float64 { return q.features[0] }
 
 // arrivalDelay returns how long a row stays away from its node. A model must not train on the rows
 // between a forecast and its time.
 func arrivalDelay(s *schemas.Schema) time.Duration {
-	if !isForecast(s) {
+	if !schemas.IsForecast(s) {
 		return schemas.LabelDelay(s)
 	}
 	horizon, step := schemas.HorizonAndStep(s.History)

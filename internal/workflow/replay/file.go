@@ -255,7 +255,7 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 			len(groups), s.Nodes), "omit --nodes-by or --nodes")
 	case s.NodesBy != "":
 		n = cmp.Or(s.Nodes, len(groups))
-	case isForecast(s.Schema): // a series cannot be divided
+	case schemas.IsForecast(s.Schema): // a series cannot be divided
 		n = min(n, len(groups))
 	case len(groups) < 2:
 		rng := rand.New(rand.NewPCG(s.Seed, 0))

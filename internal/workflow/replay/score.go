@@ -107,7 +107,7 @@ func newScorer(s *schemas.Schema) (*scorer, error) {
 			"add a column of kind sequence, with of: "+s.Label+" and with by: set to the customer column")
 	}
 	own := &scorer{kind: kind, counts: map[string]float64{},
-		forecast: isForecast(s) && kind == schemas.Numeric}
+		forecast: schemas.IsForecast(s) && kind == schemas.Numeric}
 	if kind == schemas.Boolean {
 		own.positive = schemas.ToText(s.LabelColumn(), []float64{1})
 	}

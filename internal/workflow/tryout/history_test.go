@@ -43,7 +43,7 @@ func TestFeaturesAndBaselinesReadOneNodeAtTheHorizon(t *testing.T) {
 		for _, r := range f.nodes[1].testRecords {
 			sales := valueOf(c.Schema, r, "sales")
 			known := sales - float64(horizon)
-			if valueOf(c.Schema, r, "item_mean_1") != known ||
+			if valueOf(c.Schema, r, "item_mean_7") != known-3 ||
 				r.forecasts != [2]float64{known, sales - season} {
 				t.Fatalf("horizon %d: row %v has the forecasts %v", horizon, r.row, r.forecasts)
 			}
@@ -110,5 +110,26 @@ func TestTheResultShowsWhatHistoryGains(t *testing.T) {
 	r.History.Gain = &Gain{-2, new(-3.), new(-1.)}
 	if !strings.Contains(r.HistoryNote(), "--history none") {
 		t.Error(r.HistoryNote())
+	}
+}
+
+// Demand grows by 2 % a day, so the test rows lie far above all training rows of their item.
+func TestTreesFollowATrend(t *testing.T) {
+	tier.Long.Require(t)
+	c := shops(t, `{name: s, unit: row, label: sales, history: {by: [item], horizon: 1d, step: 1d},
+		columns: [{name: at, kind: time}, {name: offer, kind: boolean}, {name: item, entity: true},
+		{name: sales, kind: numeric, max: 9999}]}`, "at,offer,item,sales", []int{600, 600},
+		func(shop, i int) string {
+			offer := i / 6 % 7 / 6
+			sales := float64((10+shop)*(1+i%6)*(1+offer)) * math.Pow(1.02, float64(i/6))
+			return fmt.Sprintf("%s,%d,i%d,%.1f", day(i/6), offer, i%6, sales)
+		})
+	c.Schema = c.Schema.WithoutKeys()
+	r, err := Run(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Best != "trees" || !(r.BestModel.Federated.primary() < r.Baseline.primary()/2) {
+		t.Errorf("%s have RMSE %v, and the baseline %v", r.Best, r.BestModel.Federated, r.Baseline)
 	}
 }

@@ -38,7 +38,7 @@ func (r *Result) releaseNotes() []string {
 // moreRows says how a node gets test rows.
 func (r *Release) moreRows(s *schemas.Schema) string {
 	const advice = "import newer rows with choir data import, and compare before the next release"
-	if r.Reserved || s.Gathers() {
+	if r.Reserved || s.Gathers() || s.History != nil {
 		return advice
 	}
 	return advice + "; import with --part held to keep them as test rows"

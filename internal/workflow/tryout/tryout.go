@@ -207,8 +207,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 			err = fmt.Errorf("%s: %w", one.name, err)
 			failures, r.Failed = append(failures, err), append(r.Failed, err.Error())
 			continue
-		case r.BestModel == nil ||
-			task.Better(m.task, m.Validation.values, r.BestModel.Validation.values):
+		case r.BestModel == nil || m.replaces(r.BestModel):
 			r.BestModel, r.Best, r.task = m, m.Name, m.task
 		}
 		r.Models = append(r.Models, m)
@@ -228,6 +227,17 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 		return r, r.compareHashed(ctx, c, hashed)
 	}
 	return r, nil
+}
+
+// replaces reports whether m is preferred to an earlier candidate. Validation rows lie between
+// training rows, so they cannot show that a network fails when a series leaves its past range. Trees
+// that forecast relative to the level therefore win unless they are much worse.
+func (m *Model) replaces(best *Model) bool {
+	const allowance = 1.1
+	if schemas.LevelInput(m.data.Schema) > 0 {
+		return m.Validation.primary() <= allowance*best.Validation.primary()
+	}
+	return task.Better(m.task, m.Validation.values, best.Validation.values)
 }
 
 func newResult(c Config) *Result {

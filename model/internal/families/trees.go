@@ -49,6 +49,7 @@ func TreesLayer(l nn.LayerSpec, s *schemas.Schema) (_ nn.LayerSpec, loss string)
 	l.Trees = cmp.Or(l.Trees, min(defaultTrees, defaultLeafValues>>l.Depth/l.Units))
 	l.Rate = cmp.Or(l.Rate, defaultRate)
 	l.Rows, l.Columns = binsOf(s)
+	l.Level = schemas.LevelInput(s)
 	switch {
 	case s.LabelColumn().Kind == schemas.Numeric:
 		return l, "squared"
@@ -108,8 +109,9 @@ func compileTrees(s nn.Spec) (*Compiled, error) {
 
 func treesShape(s nn.Spec, l nn.LayerSpec) (shape trees.Shape, err error) {
 	shape = trees.Shape{Trees: l.Trees, Depth: l.Depth, Bins: l.Bins, Rate: l.Rate,
-		LeafRows: l.LeafRows}
-	if err := cmp.Or(CheckSingleLayer(s), CheckTrees(l)); err != nil {
+		LeafRows: l.LeafRows, Level: l.Level}
+	if err := cmp.Or(CheckSingleLayer(s), CheckTrees(l),
+		nn.CheckRange("level", l.Level, 0, max(len(l.Rows)-2, 0))); err != nil {
 		return shape, err
 	}
 	if l.Trees == 0 || l.Depth == 0 || l.Bins == 0 || l.Rate == 0 ||
@@ -177,7 +179,8 @@ func (b boostedTrees) checkTables(s *schemas.Schema) error {
 		return fmt.Errorf("label %s is an id column, but trees cannot recommend items; remove the "+
 			"architecture setting",
 			s.Label)
-	case !slices.Equal(counts, b.layer.Rows) || !slices.Equal(categories, b.layer.Columns):
+	case !slices.Equal(counts, b.layer.Rows) || !slices.Equal(categories, b.layer.Columns) ||
+		b.Level != schemas.LevelInput(s):
 		return errors.New("the schema's columns do not match the columns that the trees were built for")
 	}
 	return nil

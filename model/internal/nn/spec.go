@@ -84,6 +84,8 @@ type LayerSpec struct {
 	Bins    int     `json:"bins,omitempty" yaml:"bins"`   // For a trees layer; see architecture.bins.
 	// For a trees layer; see architecture.leaf_rows.
 	LeafRows int `json:"leaf_rows,omitempty" yaml:"leaf_rows"`
+	// For a trees layer, the input that holds the level of a series. choir derives it from the schema.
+	Level int `json:"level,omitempty" yaml:"level"`
 	// Whether a recommender may also recommend items that the customer already has. Set it on the
 	// last layer, which may be of any kind.
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`

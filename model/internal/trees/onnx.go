@@ -45,7 +45,7 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx
 		Floats: m.leaves[:count*nodes*e.outputs]})
 	each := g.Gather(leaves, g.Binary("Sub", g.Binary("Add", node, root), g.Ints(nodes)), 0)
 	sum := g.Op("ReduceSum", []string{each, g.Ints(1)}, onnx.IntAttribute("keepdims", 0))
-	return onnx.Value{Name: sum, Shape: []int{e.outputs}}
+	return onnx.Value{Name: e.fromRelativeONNX(g, input.Name, sum), Shape: []int{e.outputs}}
 }
 
 // table decodes a split. It returns the index of the input that the split tests, and a lookup table

@@ -16,6 +16,11 @@ const minBatchRows = 4
 // an unknown input, the prediction is the average of both subtrees. Each subtree is weighted by its
 // fraction of the training rows.
 func (e *Ensemble) Predict(params, x, out []float32) {
+	e.sumTrees(params, x, out)
+	e.fromRelative(x, out)
+}
+
+func (e *Ensemble) sumTrees(params, x, out []float32) {
 	m, width := e.model(params), len(e.Inputs)
 	var b *bitBatch
 	clear(out)

@@ -57,12 +57,14 @@ func (r *Rows) fill(first int, x, y []float32) error {
 		return fmt.Errorf("got %d values and %d targets; expected %d values and 1 target per example",
 			len(x), len(y), width)
 	}
-	for i, target := range y {
+	r.y = append(r.y[:0], y...)
+	e.toRelative(x, r.y)
+	for i, target := range r.y {
 		if !e.Objective.accepts(target) {
 			return fmt.Errorf("example %d: target %v is not valid for the loss", first+i, target)
 		}
 	}
-	r.y, r.blocks = append(r.y[:0], y...), resize(r.blocks, (len(y)+blockRows-1)/blockRows)
+	r.blocks = resize(r.blocks, (len(y)+blockRows-1)/blockRows)
 	clear(r.binRangeCounts)
 	r.resetDescents()
 	for i := range r.blocks {

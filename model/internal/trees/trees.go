@@ -55,6 +55,8 @@ type Shape struct {
 	Rate float64 // learning rate: the fraction of a Newton step that a tree applies
 	// LeafRows is the minimum number of rows on each side of a split.
 	LeafRows int
+	// Level, unless it is 0, is the first of two inputs that the outputs are relative to; see level.go.
+	Level int
 }
 
 // Ensemble trains and evaluates tree models of one Shape. The model's parameters are passed to its
