@@ -30,7 +30,7 @@ func (s *Server) newHistoryFeatures(schema *schemas.Schema) *historyFeatures {
 func (h *historyFeatures) lookup() (*historycache.Lookup, error) {
 	table, err := h.deps.table(h.schema)
 	l := h.last.Load()
-	if l == nil || l.Table != table {
+	if !l.IsFor(table) {
 		l = h.deps.Histories.Lookup(table, h.schema)
 		h.last.Store(l)
 	}

@@ -129,6 +129,29 @@ func TestJobsLearnFromHistoryAndNoIDLeaves(t *testing.T) {
 	}
 }
 
+// The trees forecast relative to the node's level, so they follow it beyond all training rows.
+func TestMaskedTreesFollowTheLevelOfTheNode(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		series := func(oldest, newest, level int) string {
+			csv := paymentHeader
+			for age := oldest; age >= newest; age-- {
+				csv += fmt.Sprintf("b,t,%s,0.5,%d\n", daysAgo(age), level+age/20)
+			}
+			return csv
+		}
+		for _, name := range s.Nodes() {
+			s.importText(name, series(300, 8, 20))
+		}
+		s.send(s.fromFiles(withTrees, withMasks, func(d *job.Description) { d.Rounds = 8 }))
+		s.servesNextRun()
+		s.importText(far, series(7, 1, 60))
+		if got := s.lossOf(0, 0); math.Abs(got-60) > 5 {
+			t.Errorf("forecast %.1f after a week of 60", got)
+		}
+	}, withPayments(`"history": {"by": ["node"], "horizon": "1d", "step": "1d"}`))
+}
+
 // wantNoIDIn searches for the ids of customers and terminals, and for encodings of their hashes.
 func (s *shops) wantNoIDIn(sent []byte) {
 	rows, err := s.Node(far).Store().Rows(node.Train)

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -130,7 +131,9 @@ func (r *Recipe) fill(x *Index, row schemas.Row, k int, at int64) bool {
 	}
 	f = append(f, labels.mean())
 	if r.season > 0 {
-		f = r.relative(append(f, r.seasonalMean(p, at)))
+		// The level spans at least a week, so that it does not follow the hours of a day.
+		level := labels.minus(p.until(known - max(7*r.step, week)).labels).mean()
+		f = r.relative(append(f, r.seasonalMean(p, at)), level)
 	} else {
 		for _, steps := range windows {
 			f = append(f, float64(rows-p.rows(seen-steps*r.step)))
@@ -152,13 +155,14 @@ func (r *Recipe) fill(x *Index, row schemas.Row, k int, at int64) bool {
 }
 
 // relative replaces the five means of a series with features that mostly do not depend on its size.
-func (r *Recipe) relative(means []float64) []float64 {
+func (r *Recipe) relative(means []float64, level float64) []float64 {
 	last, seven, longer, all, season := means[0], means[1], means[2], means[3], means[4]
-	level := seven
-	if math.IsNaN(level) {
-		level = all
+	for _, older := range [...]float64{longer, all} {
+		if math.IsNaN(level) {
+			level = older
+		}
 	}
-	scale := math.Abs(level)
+	scale := math.Abs(cmp.Or(level, all)) // a series keeps its size while it is out of stock
 	unit := scale + float64(schemas.ScaleFloor*math.Abs(all))
 	if r.columns[0].LongTail { // the logarithm of the label is relative already
 		scale = math.NaN()
@@ -171,7 +175,7 @@ func (r *Recipe) seasonalMean(p past, at int64) float64 {
 	var all total
 	first := (r.labelAge + r.season - 1) / r.season
 	for k := first; k < first+seasons; k++ {
-		end := at - k*r.season + r.step/2
+		end := at - k*r.season + r.step/slotsPerStep
 		one := p.until(min(end, at-r.labelAge)).labels.minus(p.until(end - r.step).labels)
 		all = total{all.sum + one.sum, all.n + one.n}
 	}

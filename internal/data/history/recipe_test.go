@@ -77,8 +77,10 @@ func near(a, b []float64) bool {
 }
 
 // ofSeries returns the features of a positive series with the given means.
-func ofSeries(last, seven, longer, all, season float64) []float64 {
-	level := seven
+func ofSeries(last, seven, longer, all, season, level float64) []float64 {
+	if level != level {
+		level = longer
+	}
 	if level != level {
 		level = all
 	}
@@ -112,7 +114,7 @@ func naive(rows []schemas.Row, row schemas.Row, series bool, entity ...int) []fl
 	}
 	if series {
 		m, _ := mean(yAt, func(age float64) bool { return slices.Contains([]float64{7, 14, 21, 28}, age) })
-		f = ofSeries(f[0], f[1], f[2], f[3], m)
+		f = ofSeries(f[0], f[1], f[2], f[3], m, f[1])
 	} else {
 		since := 999.0
 		mean(timeAt, func(age float64) bool {
@@ -238,7 +240,11 @@ func TestCalendarSteps(t *testing.T) {
 		NewRecipe(s).FillAll(rows)
 		for _, row := range rows[4*int(c.season):] {
 			i := row[yAt]
-			want := ofSeries(i-1, i-4, i-14.5, (i-1)/2, i-2.5*c.season)
+			level := i - 4
+			if step == "1h" {
+				level = i - 84.5
+			}
+			want := ofSeries(i-1, i-4, i-14.5, (i-1)/2, i-2.5*c.season, level)
 			if got := NewRecipe(s).Features(row); !near(got, want) {
 				t.Fatalf("step %s, row %v: got %v, want %v", step, i, got, want)
 			}
@@ -273,7 +279,7 @@ func TestWarningsOfARequest(t *testing.T) {
 		}
 		request := []schemas.Row{newRow(s, monday+c.day*day, c.who, 1, nan, 1)}
 		got := NewRecipe(s).Complete(x, request, time.Unix(monday+18*day, 0))
-		if len(got) != min(len(c.want), 1) || !strings.Contains(strings.Join(got, ""), c.want) {
+		if (got == nil) != (c.want == "") || !strings.Contains(strings.Join(got, ""), c.want) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 		if known := slices.ContainsFunc(NewRecipe(s).Features(request[0]), isGiven); known != (c.who == 1) {
@@ -297,5 +303,27 @@ func TestShrinkKeepsTheNewestRows(t *testing.T) {
 	if got, want := NewRecipe(s).Features(row), features(indexOf(s, newest), row); !near(got, want) ||
 		len(warnings) != 1 || !strings.Contains(warnings[0], "memory") {
 		t.Errorf("got %v with warnings %q, want %v", got, warnings, want)
+	}
+}
+
+func TestUnusualLevels(t *testing.T) {
+	s := jobSchema(t, forecast)
+	r, x := NewRecipe(s), NewIndex(s)
+	for d := range 20 {
+		at := float64(monday + d*day)
+		x.Add(s, newRow(s, at, 1, 0, float64(100-100*(d/10))), true) // out of stock for ten days
+		x.Add(s, newRow(s, at, 2, 0, 2000), true)
+		x.Add(s, newRow(s, at-10*day, 3, 0, 5), true)
+	}
+	for who, want := range map[float64]string{1: "", 2: "raise max", 3: "used older rows", 4: "or none"} {
+		row := newRow(s, monday+21*day, who)
+		f := r.Features(row)
+		if who == 4 {
+			f[0] = 7
+		}
+		got := strings.Join(r.Complete(x, []schemas.Row{row}, time.Time{}), "")
+		if !strings.Contains(got, want) || who == 1 && (got != "" || f[5] != 0 || f[6] != 50) {
+			t.Errorf("entity %v has features %v and warnings %q, want %q", who, f, got, want)
+		}
 	}
 }

@@ -25,7 +25,9 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 			at = now.Unix()
 		}
 		for k, entity := range r.schema.History.By {
-			if slices.ContainsFunc(r.Features(row)[k*r.width:][:r.width], isGiven) {
+			features := r.Features(row)[k*r.width:][:r.width]
+			if slices.ContainsFunc(features, isGiven) {
+				warn(r.checkLevel(k, features))
 				continue
 			}
 			latest = max(latest, at)
@@ -34,6 +36,8 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 			}
 			if !r.fill(x, row, k, at) {
 				warn("history: no earlier rows are known for this " + entity + "; predicted without them")
+			} else {
+				warn(r.checkLevel(k, features))
 			}
 		}
 	}
@@ -45,6 +49,24 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 			"memory in its configuration")
 	}
 	return warnings
+}
+
+// checkLevel says why the level of entity number k is unreliable. It returns "" if the level is
+// sound, and for events.
+func (r *Recipe) checkLevel(k int, features []float64) string {
+	const mean7, level = 0, 5 // see schemas.HistoryColumns
+	switch c := &r.columns[k*r.width+level]; {
+	case r.season == 0:
+	case !isGiven(features[level]):
+		return "history: " + c.Name + " is missing; send all history features or none"
+	case features[level] >= c.Max && r.schema.LabelColumn().Kind == schemas.Numeric:
+		return fmt.Sprintf("history: recent values of %s exceed the model's max of %v, so the forecast "+
+			"is too low; raise max in the job's schema", r.schema.Label, c.Max)
+	case !isGiven(features[mean7]):
+		return "history: this " + r.schema.History.By[k] + " has no rows in the last seven known " +
+			"steps; used older rows"
+	}
+	return ""
 }
 
 func isGiven(feature float64) bool { return !math.IsNaN(feature) }

@@ -20,6 +20,8 @@ const (
 	// Events get a history by default if they span this many label delays. Rows of the first delay
 	// know no earlier label, and those of the last do not train.
 	minDelays = 3
+	// A forecast cannot exceed its label's range, so the draft leaves room for years of growth.
+	forecastHeadroom = 5
 )
 
 // entityNames matches the names of ids whose recent outcomes matter more than their identity.
@@ -226,6 +228,10 @@ func (c *collection) applyHistory(d *Draft, h *schemas.History) error {
 	}
 	d.numbers = c.rankNumbers(d.Schema)
 	d.Schema.History, h.Number = h, cmp.Or(d.numbers...)
+	if schemas.IsForecast(d.Schema) && d.Schema.LabelColumn().Max > 1 {
+		d.Schema.Columns = slices.Clone(d.Schema.Columns)
+		d.Schema.LabelColumn().Max *= forecastHeadroom
+	}
 	if err := c.checkSchema(d.Schema); err != nil {
 		return err
 	}

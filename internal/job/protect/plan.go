@@ -143,8 +143,8 @@ func checkHistory(p fedavg.Privacy, h *schemas.History) error {
 	case h == nil || !p.Protects():
 	case p.User == "":
 		return setting.Errorf("privacy", ": with history features, one row changes the inputs of "+
-			"others; set user to the owner column and list only that column in history.by, or remove "+
-			"history from the schema")
+			"others; set user to the owner column and list only that column in history.by, or draft "+
+			"the schema with --history none")
 	case len(h.By) != 1 || h.By[0] != p.User:
 		return setting.Errorf("privacy", ": a private job can use only the history of its user, because "+
 			"other entities mix the rows of several users; write by: [%s] under history in the schema",

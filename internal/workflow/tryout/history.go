@@ -92,20 +92,41 @@ func (t *Split) leaveGap(s *schemas.Schema, shards []shard, cuts []float64) []sh
 	return kept
 }
 
-// withoutHistory returns the same nodes and splits without the history features.
+// withoutHistory returns the same nodes and splits without the history features. An entity other
+// than the owner becomes a category if it has few enough ids, as it would with --history none.
 func (f fleet) withoutHistory() *fleet {
-	s := *schemas.WithoutHistoryColumns(f.data.Schema)
+	s, d := *schemas.WithoutHistoryColumns(f.data.Schema), f.data
 	s.History = nil
-	features := len(f.data.Schema.Columns) - len(s.Columns)
-	raw := func(rows []schemas.Row) (out []schemas.Row) {
-		for _, row := range rows {
-			out = append(out, row[:len(row)-features])
-		}
-		return out
+	rows, width := slices.Concat(d.TrainRows, d.ValidationRows, d.TestRows), s.Values()
+	for i, row := range rows {
+		rows[i] = row[:width:width]
 	}
-	f.data = &dataset.Dataset{Schema: &s, Tables: s.Tables(), TrainRows: raw(f.data.TrainRows),
-		ValidationRows: raw(f.data.ValidationRows), TestRows: raw(f.data.TestRows)}
+	for _, c := range d.Schema.Columns {
+		if c.Entity && !c.Group {
+			addCategory(&s, rows, c.Name)
+		}
+	}
+	train, test := len(d.TrainRows), len(rows)-len(d.TestRows)
+	f.data = &dataset.Dataset{Schema: &s, Tables: s.Tables(), TrainRows: rows[:train:train],
+		ValidationRows: rows[train:test:test], TestRows: rows[test:]}
 	return &f
+}
+
+// addCategory appends a column that numbers the hashes of another, unless there are too many.
+func addCategory(s *schemas.Schema, rows []schemas.Row, hashed string) {
+	at, _ := s.Place(hashed)
+	ids := series.DenseIDs(len(rows), func(i int) uint64 { return math.Float64bits(rows[i][at]) })
+	if slices.Max(ids) >= schemas.MaxCategories {
+		return
+	}
+	c := schemas.Column{Name: hashed + " as a category", Kind: schemas.Category}
+	for id := range slices.Max(ids) + 1 {
+		c.Categories = append(c.Categories, fmt.Sprint(id))
+	}
+	s.Columns = append(s.Columns, c)
+	for i, id := range ids {
+		rows[i] = append(rows[i], float64(id))
+	}
 }
 
 // compareHistory trains the best model again without the history features, and sets r.History.

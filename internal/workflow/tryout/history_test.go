@@ -89,6 +89,9 @@ func TestTheResultShowsWhatHistoryGains(t *testing.T) {
 	if !r.History.Gain.clearlyAbove() || r.Leak != nil || r.Importance[0].Column != "history of item" {
 		t.Errorf("%s; leak %v; importance %v", r.HistoryNote(), r.Leak, r.Importance)
 	}
+	if r.History.Without.primary() > 200 { // items differ by 1,000
+		t.Errorf("the model without history does not know the item: %s", r.HistoryNote())
+	}
 	// The last known value is 3 too low, and the test rows average 50 + 2500 + 44.5.
 	if f := r.Series.Forecasts[2]; f.Name != "moving average" || math.Abs(*f.WAPE-3/2594.5) > 2e-5 ||
 		r.Baseline.primary() != f.Metrics.primary() {
@@ -116,7 +119,7 @@ func TestTheResultShowsWhatHistoryGains(t *testing.T) {
 // Demand grows by 2 % a day, so the test rows lie far above all training rows of their item.
 func TestTreesFollowATrend(t *testing.T) {
 	tier.Long.Require(t)
-	c := shops(t, `{name: s, unit: row, label: sales, history: {by: [item], horizon: 1d, step: 1d},
+	c := chain(t, `{name: s, unit: row, label: sales, history: {by: [item], horizon: 1d, step: 1d},
 		columns: [{name: at, kind: time}, {name: offer, kind: boolean}, {name: item, entity: true},
 		{name: sales, kind: numeric, max: 9999}]}`, "at,offer,item,sales", []int{600, 600},
 		func(shop, i int) string {

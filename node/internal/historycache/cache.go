@@ -37,32 +37,44 @@ const maxIdle = 48 * time.Hour
 // Lookup computes the history features of one job's rows from one table.
 type Lookup struct {
 	*history.Recipe
-	Table *store.Store // may be nil; no entity is then known
 
 	cache *Cache
 	job   *schemas.Schema
 	key   key
+	own   *schemas.Schema // the table's schema when the lookup was made
 }
 
-// Lookup returns nil if the job's schema has no history features.
+// Lookup returns nil if the job's schema has no history features. A nil table has no rows.
 func (c *Cache) Lookup(table *store.Store, job *schemas.Schema) *Lookup {
 	if !schemas.HasHistoryColumns(job) {
 		return nil
 	}
 	// A table with a longer delay has its labels later, and training must not see them sooner.
-	if table != nil && table.Schema() != nil &&
-		schemas.LabelDelay(table.Schema()) > schemas.LabelDelay(job) {
+	own := schemaOf(table)
+	if own != nil && schemas.LabelDelay(own) > schemas.LabelDelay(job) {
 		job = new(*job)
-		job.LabelDelay = table.Schema().LabelDelay
+		job.LabelDelay = own.LabelDelay
 	}
 	h := job.History
-	return &Lookup{history.NewRecipe(job), table, c, job,
-		key{table, fmt.Sprintf("%q %q %q %q", h.By, h.Number, h.Step, job.Label)}}
+	return &Lookup{history.NewRecipe(job), c, job,
+		key{table, fmt.Sprintf("%q %q %q %q", h.By, h.Number, h.Step, job.Label)}, own}
+}
+
+func schemaOf(table *store.Store) *schemas.Schema {
+	if table == nil {
+		return nil
+	}
+	return table.Schema()
+}
+
+// IsFor reports whether l was made for this table and its current schema.
+func (l *Lookup) IsFor(table *store.Store) bool {
+	return l != nil && l.key.table == table && l.own == schemaOf(table)
 }
 
 // With passes the index of the table's current rows to `use`, which must not keep it.
 func (l *Lookup) With(use func(*history.Index)) error {
-	if l.Table == nil {
+	if l.key.table == nil {
 		use(history.NewIndex(l.job))
 		return nil
 	}

@@ -18,6 +18,13 @@ func SchemaOf(path string) (string, error) {
 	return yamlfile.Beside(path, j.Schema), nil
 }
 
+// IsPrivate reports whether a job file asks for differential privacy. Read reports any error in it.
+func IsPrivate(path string) bool {
+	j := job.Defaults()
+	_, err := yamlfile.ReadLines(path, &j)
+	return err == nil && j.Privacy.Protects()
+}
+
 func fileError(err error) error {
 	if err == nil {
 		return nil

@@ -39,6 +39,9 @@ every: 24h
 		text = append(text, "# Secure aggregation. Invited nodes refuse jobs without it.\n"+
 			"privacy: {updates: masked}\n"...)
 	}
+	if schemas.IsForecast(j.schema) {
+		text = append(text, "# Trees follow the trend of a series.\narchitecture: {name: trees}\n"...)
+	}
 	if j.schema.LabelColumn().Kind == schemas.Numeric {
 		text = append(text, "# Each prediction comes with an 80 % prediction interval.\n"+
 			"quantiles: [0.1, 0.9]\n"...)

@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/infer"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/replay"
@@ -28,9 +29,9 @@ type replayCommand struct {
 	Every    string `help:"Length of a period, such as 1d, 7d, month or year, or a number if the time column is numeric. Default: 1d, or 1 for a numeric column. The default is increased if it would give more than 400 periods." placeholder:"LENGTH"`
 	From     string `help:"The first period to evaluate, such as 2026-03-01 or 1996. Default: the period after the first fifth of the rows." placeholder:"WHEN"`
 	Feedback bool   `help:"After a period is evaluated, send its outcomes to the nodes as feedback on their predictions, instead of importing its rows."`
-	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by." placeholder:"N"`
-	NodesBy  string `help:"The column that assigns each row to a node, such as the shop. Default: rows are assigned at random." placeholder:"COLUMN"`
-	Model    string `help:"Model to train with default settings: network, trees, or counts (for recommenders). Default: the basket recommender for a purchase log, and otherwise network." enum:"network,trees,counts," default:""`
+	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by. A forecast has at most one for each series." placeholder:"N"`
+	NodesBy  string `help:"The column that assigns each row to a node, such as the shop. Default: rows are assigned at random, keeping customers and series together." placeholder:"COLUMN"`
+	Model    string `help:"Model to train with default settings: network, trees, or counts (for recommenders). Default: the basket recommender for a purchase log, trees for a forecast, and otherwise network." enum:"network,trees,counts," default:""`
 	Job      string `help:"Train with this job file instead of --model. The job runs after each period, regardless of its 'every' setting." placeholder:"FILE" type:"path"`
 	Schema   string `help:"Use this schema. Default: the schema of --job, or one inferred from the whole file." placeholder:"FILE" type:"path"`
 	Seed     uint64 `help:"Random seed for assigning rows to nodes and for training." placeholder:"N"`
@@ -128,6 +129,10 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 		if c.Schema, err = jobfile.SchemaOf(c.Job); err != nil {
 			return nil, err
 		}
+		// A private job refuses most histories, so the draft adds one only on request.
+		if c.Schema == "" && c.History == nil && c.Horizon == "" && jobfile.IsPrivate(c.Job) {
+			c.History = []string{infer.None}
+		}
 	}
 	source := replay.Source{Name: filepath.Base(c.File), Time: c.Time, Every: c.Every, From: c.From,
 		NodesBy: c.NodesBy, Seed: c.Seed}
@@ -170,18 +175,15 @@ func (c *replayCommand) job(
 ) (*jobfile.Submission, error) {
 	if c.Job == "" {
 		text := "name: replay\nschema: " + rowsfile.SchemaFile + "\nevery: 24h\n"
-		switch c.Model {
-		case "network":
-			schema, err := rowsfile.ReadTableSchema(out.Path(rowsfile.SchemaFile))
-			if err != nil {
-				return nil, err
-			}
-			if schema.Baskets {
-				text += "recommend: neural\n"
-			}
-		case "trees":
+		schema, err := rowsfile.ReadTableSchema(out.Path(rowsfile.SchemaFile))
+		switch {
+		case err != nil:
+			return nil, err
+		case c.Model == "network" && schema.Baskets:
+			text += "recommend: neural\n"
+		case c.Model == "trees", c.Model == "" && schemas.IsForecast(schema):
 			text += "architecture: {name: trees}\n"
-		case "counts":
+		case c.Model == "counts":
 			text += "recommend: counts\n"
 		}
 		if err := out.WriteIfChanged(replayJob, []byte(text)); err != nil {
