@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/timezone"
 )
 
 const (
@@ -59,6 +60,7 @@ type Recipe struct {
 	columns []schemas.Column // the features of all entities
 	first   int              // offset of the first feature in a row
 	width   int              // features per entity
+	zone    *time.Location   // for warnings
 }
 
 // NewRecipe returns the recipe for a job's or model's schema, or nil if it has no history features.
@@ -66,7 +68,10 @@ func NewRecipe(job *schemas.Schema) *Recipe {
 	if !schemas.HasHistoryColumns(job) {
 		return nil
 	}
-	r := &Recipe{layout: layoutOf(job, job), timing: timingOf(job)}
+	r := &Recipe{layout: layoutOf(job, job), timing: timingOf(job), zone: time.UTC}
+	if zone, err := timezone.Load(cmp.Or(job.Zone(), "UTC")); err == nil {
+		r.zone = zone
+	}
 	for _, c := range job.Columns {
 		if c.FromHistory {
 			r.columns = append(r.columns, c)

@@ -260,14 +260,14 @@ func TestWarningsOfARequest(t *testing.T) {
 		want           string
 	}{
 		{"at the horizon", forecast, 16, 16, 18, 1, ""},
-		{"beyond it", forecast, 16, 16, 19, 1, "stale history: the model forecasts 2d ahead"},
+		{"beyond it", forecast, 16, 16, 19, 1, "2d ahead and needs y up to 2024-01-18"},
 		{"months later", forecast, 16, 16, 99, 1, "stale history"},
 		{"after a Sunday", forecast, 19, 19, 22, 1, ""},
 		{"Saturday is missing too", forecast, 18, 18, 22, 1, "stale history"},
 		{"unknown entity", forecast, 16, 16, 18, 2, "no earlier rows are known for this who"},
 		{"no time", forecast, 16, 16, nan, 1, "no time"},
 		{"after a nightly export", events, 17, 14, 18.5, 1, ""},
-		{"no exports", events, 15, 15, 18.5, 1, "no rows since"},
+		{"no exports", events, 15, 15, 18.5, 1, "no rows for 2024-01-18"},
 		{"no outcomes", events, 17, 9, 18.5, 1, "no final label"},
 	} {
 		s := jobSchema(t, c.settings)

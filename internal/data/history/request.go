@@ -45,7 +45,7 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 		warn(r.staleness(x, latest))
 	}
 	if x.from > 0 {
-		warn("history: the rows before " + date(x.from) + " do not fit in the node's memory; raise " +
+		warn("history: the rows before " + r.date(x.from) + " do not fit in the node's memory; raise " +
 			"memory in its configuration")
 	}
 	return warnings
@@ -78,17 +78,16 @@ func (r *Recipe) staleness(x *Index, at int64) string {
 		if due := at - r.labelAge; r.lacks(x.labels, due) {
 			return fmt.Sprintf("stale history: the model forecasts %s ahead and needs %s up to %s; "+
 				"import the newest rows, or train a model with a longer horizon",
-				r.schema.History.Horizon, r.schema.Label, date(due))
+				r.schema.History.Horizon, r.schema.Label, r.date(due-r.step/slotsPerStep))
 		}
 		return ""
 	}
 	// Events often arrive in a nightly export, so they may be a day late.
 	switch {
 	case r.lacks(x.rows, at-day):
-		return "stale history: the node has no rows since " + date(at-2*day) + " or earlier; import " +
-			"the newest rows"
+		return "stale history: the node has no rows for " + r.date(at-day) + "; import the newest rows"
 	case r.lacks(x.labels, at-r.labelAge-day):
-		return "stale history: the rows of " + date(at-r.labelAge-day) + " have no final label; " +
+		return "stale history: the rows of " + r.date(at-r.labelAge-day) + " have no final label; " +
 			"import their outcomes, or run choir data complete"
 	}
 	return ""
@@ -113,4 +112,11 @@ func (r *Recipe) lacks(a activity, due int64) bool {
 	return true
 }
 
-func date(seconds int64) string { return time.Unix(seconds, 0).UTC().Format("2006-01-02 15:00 UTC") }
+// date formats a time in the schema's zone, with the hour only if steps are shorter than a day.
+func (r *Recipe) date(seconds int64) string {
+	at := time.Unix(seconds, 0).In(r.zone)
+	if r.step < day {
+		return at.Format("2006-01-02 15:04")
+	}
+	return at.Format(time.DateOnly)
+}
