@@ -74,7 +74,7 @@ def demand(site: Site, rows: pd.DataFrame, horizon: int, flags: list[str]) -> No
         chain.store(rows[date == day - (horizon - 1) * DAY])
     series = rows.groupby(["store", "item"]).sales
     lags = pd.DataFrame({f"lag{k}": series.shift(horizon + k) for k in range(7)})
-    x = lags.join(rows[["discount", "holiday", "campaign"]]).assign(weekday=date.dt.weekday)
+    x = lags.join(rows[["discount", "holiday", "campaign"]]).assign(weekday=date.dt.day_of_week)
     for name, forecast in {
         "seasonal naive": series.shift(7),
         "moving average": lags.mean(axis=1),

@@ -29,14 +29,14 @@ def demand(days: int, hours: int, seed: int) -> pd.DataFrame:
     for shop, size in {"north": 60, "south": 100, "east": 140, "west": 200}.items():
         rain, offer = rng.random(len(times)).round(2), rng.random(len(times)) < 0.15
         mean = size * 1.05 ** ((times - START).days / 30.4) * (1 - 0.3 * rain) * (1 + 0.4 * offer)
-        mean *= (1 + 0.3 * (times.weekday >= 5)) * (1 - 0.5 * np.cos(2 * np.pi * times.hour / 24))
+        mean *= (1 + 0.3 * (times.day_of_week >= 5)) * (1 - 0.5 * np.cos(2 * np.pi * times.hour / 24))
         orders = rng.poisson(mean * rng.gamma(100, 0.01, len(times)))
         shops.append(pd.DataFrame({"time": times, "shop": shop, "rain": rain, "offer": offer, "orders": orders}))
     return pd.concat(shops, ignore_index=True)
 
 
 def windowed_rmse(rows: pd.DataFrame, window: int, first: int, every: int) -> float:
-    x = pd.get_dummies(rows[["shop", "rain", "offer"]]).assign(hour=rows.time.dt.hour, weekday=rows.time.dt.weekday)
+    x = pd.get_dummies(rows[["shop", "rain", "offer"]]).assign(hour=rows.time.dt.hour, weekday=rows.time.dt.day_of_week)
     day, errors = (rows.time - START).dt.days, []
     for start in range(first, day.max() + 1, every):
         train, test = day.between(start - window, start - 1), day.between(start, start + every - 1)
