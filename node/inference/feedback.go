@@ -53,6 +53,8 @@ type FeedbackTaken struct {
 	// StoredAs is the value that a derived label got from a single outcome, such as "false" or
 	// "2.5 days".
 	StoredAs string `json:"stored_as,omitempty"`
+	// Warning describes a problem with the stored rows, such as a missing key.
+	Warning string `json:"warning,omitempty"`
 
 	// Grown describes how the table's schema was extended to accept the new rows, for example with
 	// a new category. That happens only if the schema has grow: true. Grown is nil if the schema
@@ -112,6 +114,10 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err := s.deps.checkKeys(growth.Schema(), outcomes); err != nil {
 		return nil, err
 	}
+	warning, err := checkHistoryKeys(growth.Schema(), outcomes)
+	if err != nil {
+		return nil, err
+	}
 	for i, o := range outcomes {
 		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless || zoneless
 		// If the prediction's time is not known either, the store uses the time of arrival.
@@ -136,7 +142,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	added := len(slices.Concat(taken.Added...))
 	answer := &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Examples: added,
 		Corrected: taken.Corrected, Expired: taken.Expired, Blocked: taken.Blocked,
-		Waiting: taken.Waiting, Matured: taken.Matured}
+		Waiting: taken.Waiting, Matured: taken.Matured, Warning: warning}
 	if taken.Expired+taken.Blocked == 0 {
 		answer.StoredAs = storedAs(own, outcomes)
 	}

@@ -57,3 +57,26 @@ func TestFeedbackBecomesHistoryAndCanariesUseIt(t *testing.T) {
 		t.Errorf("the canary has %+v, want the loss %d", got, want.Loss)
 	}
 }
+
+func TestFeedbackForAnEventWarnsOfAMissingKey(t *testing.T) {
+	s := answeringServer(t)
+	own := withKey(nodetest.Payments(t, nodetest.PaymentHistory,
+		`"labelDelay":"7d","history":{"by":["terminal"]},`))
+	s.deps.Store, s.deps.Histories = storetest.Open(t, t.TempDir()), &historycache.Cache{}
+	if err := s.deps.Store.SetSchema(own); err != nil {
+		t.Fatal(err)
+	}
+	job := own.WithoutKeys()
+	network := fedtest.Must(model.MLP(job.Features(), 4).Compile())
+	sums := schemas.Collect(job, []schemas.Row{make(schemas.Row, job.Values())})
+	s.Swap(&model.Model{Name: "toy", Variant: "float32", Network: network, Params: network.Initial(1),
+		Schema: job, Statistics: fedtest.Must(schemas.NewStatistics(job, sums))}, 8, [32]byte{})
+	for _, key := range []string{"", `{"name":"id","datatype":"INT64","shape":[1],"data":[7]},`} {
+		id := predictionOf(t, s,
+			`{"inputs":[`+key+`{"name":"customer","datatype":"BYTES","shape":[1],"data":["c"]}]}`)
+		taken := fedtest.Must(s.addFeedback(Feedback{PredictionID: id, Outcome: true}))
+		if taken.Examples != 1 || strings.Contains(taken.Warning, "lacks id") != (key == "") {
+			t.Errorf("with the key %q: %+v", key, taken)
+		}
+	}
+}

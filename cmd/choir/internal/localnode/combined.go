@@ -92,6 +92,10 @@ func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 	if shops == nil || listed == nil {
 		return n.ChooseNode(t)
 	}
+	if len(inputs) == 0 {
+		return usererr.Usage("cannot choose a node: a prediction's id does not identify its node",
+			"add --node NAME for the node that made the prediction; the shops are "+namesOf(shops))
+	}
 	return usererr.Usage(fmt.Sprintf("cannot choose a node: the inputs must set %s to one of the "+
 		"values listed in %s",
 		listed.Column(), shopsfile.Name), "add --node NAME; the shops are "+namesOf(shops))

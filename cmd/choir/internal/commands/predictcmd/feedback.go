@@ -69,6 +69,9 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, taken)
 	}
+	if taken.Warning != "" {
+		fmt.Fprintf(t.Err, "choir: warning: %s\n", taken.Warning)
+	}
 	summary := fmt.Sprintf("%d examples stored", taken.Examples)
 	if taken.Examples == 1 {
 		summary = "1 example stored"
