@@ -41,9 +41,10 @@ def count(row):
         warnings.simplefilter("always")
         feed(session, [row, row])
     return len(caught)
-print([count({"till": "a"}), count({"till": "a", "till_mean_7": None})])
+full = {i.name: None for i in session.get_inputs()}
+print([count({"till": "a"}), count({"till": "a", "till_mean_7": 1}), count(full)])
 `, path, &got)
-	if !slices.Equal(got, []int{1, 0}) {
-		t.Errorf("got %v warnings without and with a feature, want 1 and 0", got)
+	if !slices.Equal(got, []int{1, 1, 0}) {
+		t.Errorf("got %v warnings with no, one and all features, want 1, 1 and 0", got)
 	}
 }

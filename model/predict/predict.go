@@ -15,6 +15,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
@@ -118,9 +119,7 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	if schemas.HasHistoryColumns(r.model.Schema) && !r.namesHistoryFeature(values) {
-		warnings.AddNote(predictor.NoHistory)
-	}
+	r.warnOfAbsentHistory(values, &warnings)
 	for i := range r.texts {
 		r.texts[i].encode(rows[0], &warnings)
 	}
@@ -146,12 +145,23 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	return Answer{Outputs: outputs, Warnings: warnings.Lines()}, nil
 }
 
-// namesHistoryFeature also counts a feature that is given as missing, as it is for a new customer.
-func (r *Release) namesHistoryFeature(values map[string]any) bool {
-	return slices.ContainsFunc(r.model.Schema.Columns, func(c schemas.Column) bool {
-		_, named := values[c.Name]
-		return named && c.FromHistory
-	})
+// warnOfAbsentHistory accepts a feature that is given as missing, as it is for a new customer.
+func (r *Release) warnOfAbsentHistory(values map[string]any, w *predictor.Warnings) {
+	var absent []string
+	given := false
+	for _, c := range r.model.Schema.Columns {
+		if _, named := values[c.Name]; c.FromHistory && named {
+			given = true
+		} else if c.FromHistory {
+			absent = append(absent, c.Name)
+		}
+	}
+	if absent != nil && given {
+		w.AddNote("history: predicted without " + strings.Join(absent, ", ") +
+			"; pass all history features, with an empty value for any that is unknown")
+	} else if absent != nil {
+		w.AddNote(predictor.NoHistory)
+	}
 }
 
 // read converts input values, keyed by column name, to one row of the model's schema. It processes

@@ -43,8 +43,9 @@ def feed(session: Any, rows: Any) -> dict[str, Any]:
     if strange:
         raise ValueError(f"the model has no column {', '.join(sorted(map(str, strange)))}")
     history = [name for name, column in columns.items() if column.get("fromHistory")]
-    if history and rows and not any(name in row for row in rows for name in history):
-        warnings.warn(f"no history features were given; pass {', '.join(history)}, or use a node", stacklevel=2)
+    absent = ", ".join(name for name in history if any(name not in row for row in rows))
+    if absent:
+        warnings.warn(f"history features are absent; pass {absent} (None if unknown), or use a node", stacklevel=2)
     flags = _false_if_missing(schema, base64.b64decode(model.get("statistics", "")))
     flags += [name for name, column in columns.items() if column.get("filled")]
     rows = [{**row, **{name: False for name in flags if _missing(row.get(name))}} for row in rows]
