@@ -28,6 +28,7 @@ type batch struct {
 	layout dialects.Layout
 	rows   []predictionfile.Row
 	values []schemas.Row // parsed values of the valid rows
+	nodes  []string      // node of each valid row, if there is a router
 	cells  []string      // raw cells of all rows
 	bytes  int           // memory that the cells use, in bytes
 }
@@ -45,6 +46,7 @@ type batcher struct {
 	path       string
 	name       string
 	schema     *schemas.Schema
+	router     *shopRouter
 	maxRows    int // maximum rows per batch
 	batches    chan batch
 	done       <-chan struct{} // closed when the consumer stops reading batches
@@ -67,7 +69,7 @@ type unknownValue struct {
 }
 
 func newBatcher(t *cli.Terminal, path string, s *scorer) *batcher {
-	b := &batcher{t: t, path: path, name: filepath.Base(path), schema: s.Schema,
+	b := &batcher{t: t, path: path, name: filepath.Base(path), schema: s.Schema, router: s.router,
 		maxRows: scoring.MaxBatchRows(s.Schema), batches: make(chan batch, 1)}
 	if path == "-" {
 		b.name = "standard input"
@@ -111,6 +113,14 @@ func (b *batcher) read(
 }
 
 func (b *batcher) addValidRow(line int, row schemas.Row) error {
+	if r := b.router; r != nil {
+		shop := b.file.CellText(b.schema, r.column)
+		if r.nodes[shop] == "" {
+			return b.Take(validate.NewBadRow(b.name, line,
+				validate.Fault{Err: fmt.Errorf("%s is %.60q: %s", r.column, shop, r.refusal)}))
+		}
+		b.next.nodes = append(b.next.nodes, r.nodes[shop])
+	}
 	for _, u := range b.pending {
 		at := slices.IndexFunc(b.unknownValues,
 			func(old unknownValue) bool { return old.column == u.column })

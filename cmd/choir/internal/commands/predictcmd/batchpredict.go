@@ -83,13 +83,9 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	if err := checkPaths(path, t.Out); err != nil {
 		return err
 	}
-	s, err := c.scorer(ctx, t)
+	s, err := c.scorer(ctx, t, path)
 	if err != nil {
 		return interruptedError(ctx, err)
-	}
-	if c.anyShop && s.Schema.History != nil {
-		fmt.Fprintln(t.Err, "warning: all rows get the history of one shop's node; score each shop's "+
-			"rows separately with --node NAME")
 	}
 	in := newBatcher(t, path, s)
 	how.Bad, how.Unlabelled, how.Earlier = in, true, rememberedDialect(s.Dialect)
@@ -141,13 +137,13 @@ func checkPaths(path string, out io.Writer) error {
 	return nil
 }
 
-func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
+func (c *Command) scorer(ctx context.Context, t *cli.Terminal, path string) (*scorer, error) {
 	switch {
 	case !c.isModelFile() && c.Schema != "":
 		return nil, usererr.Usage("--schema applies only to a model file",
 			"a node uses its table's schema; to change that schema, run choir data schema FILE")
 	case !c.isModelFile():
-		return c.nodeScorer(ctx, t)
+		return c.shopScorer(ctx, t, path)
 	}
 	s, err := c.fileScorer()
 	if err != nil || c.Schema == "" {
@@ -273,7 +269,7 @@ const maxBufferedBytes = 2 << 20
 func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) error {
 	for b := range batches {
 		o.sampler.Add(b.values)
-		a, err := o.scorer.score(ctx, b.values)
+		a, err := o.scorer.scoreBatch(ctx, b)
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return err
 		}

@@ -45,8 +45,7 @@ type Command struct {
 	rowsfile.Flags
 
 	// node is the client for the node's prediction server. It is reused from one batch to the next.
-	node    *predictionClient
-	anyShop bool // true if the data file may contain the rows of several nodes
+	node *predictionClient
 }
 
 // Help returns the detailed text for --help.
@@ -180,15 +179,17 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	if c.isModelFile() || c.URL != "" {
 		return nil
 	}
-	c.anyShop = c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, isRowsFile)
-	if c.anyShop && !c.Shared {
+	if !slices.ContainsFunc(c.Values, isRowsFile) {
+		return c.ChooseNodeBy(t, c.Values)
+	}
+	if c.Combined("") != nil && c.Node == "" && !c.Shared {
 		// Use the federated model. The file may contain rows from all shops, and one shop's
 		// personal model must not be used for another shop's rows.
 		c.Shared = true
 		fmt.Fprintln(t.Err, "choir: using the federated model, because the file may contain rows from "+
 			"all shops; add --node NAME to use one shop's personal model")
 	}
-	return c.ChooseNodeBy(t, c.Values)
+	return nil // the node for a file depends on the model; see shopScorer
 }
 
 // isModelFile reports whether c.Name is a file path rather than a model name. An existing file

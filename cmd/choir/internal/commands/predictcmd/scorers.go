@@ -32,6 +32,7 @@ type scorer struct {
 	removeInputHint  string // says how to retrain the model without an input
 	score            func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
 	checkSkew        func(ctx context.Context, sample skew.Sample) ([]skew.Finding, error)
+	router           *shopRouter // nil if this scorer can score any row
 }
 
 func (c *Command) scoringOptions() scoring.Request {
