@@ -37,6 +37,7 @@ type role struct {
 	group    bool
 	inherits bool
 	isTime   bool // the caller named the column as the time column
+	periods  bool // the column's months or weeks count as times
 	excluded bool // the caller ruled out the column as an input
 	kept     bool // the caller wants the column as an input
 }

@@ -61,8 +61,11 @@ func (d *drafter) checkTimeChoice() error {
 		case p.column.Kind == schemas.Time && (!p.clock || d.choices.Since == ""):
 			p.ignored = "" // even if it is constant
 		case !d.anyTime || d.choices.Since != "":
-			return fmt.Errorf("%s: column %s of %s cannot be the time column: %s", flag, p.name, d.name,
-				cmp.Or(p.ignored, "not all of its values are dates"))
+			why := "not all of its values are dates, such as 2026-12-25, 2026-12 or 2026-W52"
+			if p.column.Kind == "" {
+				why = cmp.Or(p.ignored, why)
+			}
+			return fmt.Errorf("%s: column %s of %s cannot be the time column: %s", flag, p.name, d.name, why)
 		}
 	}
 	return nil

@@ -49,6 +49,9 @@ func (c *collection) setHistory(all *drafter, out *Draft) error {
 	case set != nil && (asked || c.forecast):
 		h.By, h.Step = []string{c.seriesEntity(s, set)}, series.Format(set.Step)
 		h.Horizon, err = series.Horizon(cmp.Or(ch.Horizon, "1"), set.Step)
+		if err == nil && len(times) >= out.Rows { // a huge file's later times are not recorded
+			err = checkHorizon(h, sortedNumbers(times))
+		}
 	case set != nil:
 		out.Remarks = append(out.Remarks, "the rows form time series; to forecast them from their "+
 			"earlier values, pass the number of steps ahead, such as --horizon 1")
@@ -76,6 +79,10 @@ func (c *collection) setHistory(all *drafter, out *Draft) error {
 		out.Warnings = append(out.Warnings, "the schema has no history features: "+err.Error())
 	default:
 		*out = with
+		if set != nil && kind == schemas.Numeric {
+			c.putSeriesFirst(out, c.seriesEntity(s, set))
+			c.warnOfAbsentZeros(out, set)
+		}
 		if set != nil && ch.Key == nil && !s.Keyed() && !c.suggests {
 			c.setSeriesKey(out, append(named(c.options.NodesBy, when.name), set.Columns...))
 		}
@@ -102,13 +109,17 @@ func (c *collection) instants(column *sharedColumn) (times []float64) {
 
 // cells returns the values of a column that all files have.
 func (c *collection) cells(column *sharedColumn) (cells []string) {
-	c.each(column, func(e *nodeFile, p *profile) { cells = append(cells, e.cells(p)...) })
+	for i, e := range c.files {
+		if p := column.in[i]; p != nil {
+			cells = append(cells, e.cells(p)...)
+		}
+	}
 	return cells
 }
 
 // mayBeEntity reports whether the draft may choose a column to identify an entity.
-func (s *sharedColumn) mayBeEntity(label string) bool {
-	return s.name != label && !slices.Contains(s.in, nil) && s.every(func(p *profile) bool {
+func (s *sharedColumn) mayBeEntity() bool {
+	return !slices.Contains(s.in, nil) && s.every(func(p *profile) bool {
 		return !p.namesNodes && !p.lists && !p.rounded && p.unusable == "" && !p.isDates() &&
 			(p.whole && !p.header.Measure || !p.fits(schemas.Numeric))
 	})
@@ -121,6 +132,11 @@ func (c *collection) findSeries(s *schemas.Schema, when *profile, times []float6
 		(label.Kind != schemas.Numeric || label.Duration != "" || c.group != "") {
 		return nil
 	}
+	return c.seriesOver(c.column(when.name), c.column(s.Label), times)
+}
+
+// seriesOver returns the series over a column's times, or nil. The label is nil while unknown.
+func (c *collection) seriesOver(when, label *sharedColumn, times []float64) *series.Set {
 	ids := func(cells []string) []int32 {
 		return series.DenseIDs(len(cells), func(i int) string { return cells[i] })
 	}
@@ -128,14 +144,15 @@ func (c *collection) findSeries(s *schemas.Schema, when *profile, times []float6
 	for i, e := range c.files {
 		nodes = append(nodes, slices.Repeat([]int32{int32(i)}, e.logged)...)
 	}
-	if c.options.NodesBy != "" && len(c.files) == 1 {
-		nodes = ids(c.cells(c.column(c.options.NodesBy)))
+	if shop := c.column(c.options.NodesBy); shop != nil && len(c.files) == 1 {
+		nodes = ids(c.cells(shop))
 	}
+	rank := func(s *sharedColumn) int { return cmp.Or(s.all, cmp.Or(s.in...)).identifierRank() }
 	columns := slices.SortedStableFunc(slices.Values(c.columns),
-		func(a, b *sharedColumn) int { return b.all.identifierRank() - a.all.identifierRank() })
+		func(a, b *sharedColumn) int { return rank(b) - rank(a) })
 	return series.Find(nodes, times, func(yield func(series.Column) bool) {
 		for _, one := range columns {
-			if one.all != when && one.mayBeEntity(s.Label) &&
+			if one != when && one != label && one.mayBeEntity() &&
 				!yield(series.Column{Name: one.name, Values: ids(c.cells(one))}) {
 				return
 			}
@@ -168,7 +185,8 @@ func (c *collection) eventEntities(out *Draft, times []float64) (by []string) {
 		listed := k >= 0 && s.Columns[k].Feature() && !s.Columns[k].Hashed
 		isID := entityNames.MatchString(p.name) ||
 			!listed && !h.Reference && !h.Contact && (h.Staff && !h.Name || h.ID && !h.Person)
-		if !owner && (!isID || p.group) || p.excluded || p.kept || !one.mayBeEntity(s.Label) {
+		if !owner && (!isID || p.group) || p.excluded || p.kept || one.name == s.Label ||
+			!one.mayBeEntity() {
 			continue
 		}
 		switch ids, events := c.countEvents(one); {
@@ -239,6 +257,11 @@ func (c *collection) applyHistory(d *Draft, h *schemas.History) error {
 		if column.Entity {
 			d.Notes[column.Name] = "stored as a hash to find earlier rows; the ids stay on the node"
 			d.withdrawLeakWarning(column.Name)
+		}
+		if column.Owner && slices.ContainsFunc(h.By, func(entity string) bool {
+			return slices.Contains(schemas.EntityColumns(d.Schema, entity), column.Name)
+		}) {
+			c.reviewOwnerEntity(d, c.column(column.Name))
 		}
 	}
 	return nil

@@ -131,7 +131,9 @@ func (c *collection) draft() (*Draft, error) {
 		return nil, err
 	}
 	c.match()
-	for _, step := range []func() error{c.checkNames, c.chooseGroup, c.inheritValues, c.markRoles} {
+	for _, step := range []func() error{
+		c.checkNames, c.chooseGroup, c.inheritValues, c.markRoles, c.choosePeriods,
+	} {
 		if err := step(); err != nil {
 			return nil, err
 		}

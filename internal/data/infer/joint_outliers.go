@@ -148,6 +148,9 @@ func (e *nodeFile) unreadable(p *profile, kind schemas.Kind, want string) *outli
 		err := probe.Read(t.schema, text, x[:])
 		other = other || hasLeadingZero(text) && kind == schemas.Numeric ||
 			kind == schemas.Time && schemas.ParseNumber(text, &x[0]) == nil
+		if schemas.IsPeriod(text) && !SameName(p.name, e.choices.Time) {
+			return false // it may be a code; see choosePeriods
+		}
 		return !other && (err == nil || probe.IsAmbiguous(text, err))
 	})
 	if other {

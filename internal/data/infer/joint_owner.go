@@ -155,6 +155,8 @@ func (c *collection) withoutIgnoring(
 		func(c Ignored) bool { return slices.Contains(names, c.Name) })
 }
 
+const guestHint = ". To avoid this, give guest customers an id such as guest"
+
 // explainOwner warns of rows without an owner, and of other candidates for the owner column.
 func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	empty := all.rows
@@ -164,9 +166,8 @@ func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	}
 	if empty > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s. These rows are used for "+
-			"training, but have no customer id. A node with such rows can confirm only partial erasures. "+
-			"To avoid this, give guest customers an id such as guest",
-			owner.name, format.Count(empty, "row")))
+			"training, but have no customer id. A node with such rows can confirm only partial erasures",
+			owner.name, format.Count(empty, "row"))+guestHint)
 	}
 	var others []string
 	for _, p := range all.columns {

@@ -122,8 +122,13 @@ func (p *profile) ignorePersonal(what string) { p.personal, p.ignored = what, pe
 // such as 1767225600 or 20260101.
 func (p *profile) isTimestamp() bool {
 	h := p.header
-	if !p.fits(schemas.Numeric) || !p.bare ||
-		!h.Time && (h.Thing() || h.Person || h.Contact || h.ID) {
+	other := h.Thing() || h.Person || h.Contact || h.ID
+	return (h.Time || p.periods || !other) && p.numbersAreTimes()
+}
+
+// numbersAreTimes is like isTimestamp, but disregards the column's name.
+func (p *profile) numbersAreTimes() bool {
+	if !p.fits(schemas.Numeric) || !p.bare {
 		return false
 	}
 	_, unit := schemas.TimeOf(p.low)

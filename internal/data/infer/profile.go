@@ -53,6 +53,8 @@ type profile struct {
 	long           bool    // whether a value exceeds maxCategoryBytes
 	longValues     int     // number of such values
 	clock          bool    // whether a value is a time of day without a date
+	periodValues   int     // number of months or weeks before the first other value
+	hasZero        bool    // whether a number is 0
 	bare           bool    // whether all numbers have only digits and a decimal point
 	last           float64 // the previous number
 	low            float64 // the smallest number
@@ -157,6 +159,9 @@ func (p *profile) observe(text string) error {
 	if schemas.IsMissingWord(text) {
 		p.nullWords++
 	}
+	if p.periodValues == p.values-p.nullWords-1 && schemas.IsPeriod(text) {
+		p.periodValues++
+	}
 	p.checks.ID(*p.line, text)
 	p.countCharacters(text)
 	p.countWord(text)
@@ -253,7 +258,7 @@ func (p *profile) try(t *candidate, text string) {
 		p.checks.Number(*p.line, into[0])
 	case c.Kind == schemas.Time:
 		var x float64
-		t.rejected = schemas.ParseNumber(text, &x) == nil
+		t.rejected = schemas.ParseNumber(text, &x) == nil || !p.periods && schemas.IsPeriod(text)
 		p.clock = p.clock || schemas.ClockOnly(text)
 		p.offsets.observe(p.probe.YearFirst(text))
 	case c.Kind == schemas.Sequence:
@@ -272,6 +277,7 @@ func (p *profile) number(x float64) {
 	p.whole = p.whole && x == math.Trunc(x)
 	p.rising = p.rising && x > p.last
 	p.falls = p.falls || x < p.last
+	p.hasZero = p.hasZero || x == 0
 	p.last = x
 }
 

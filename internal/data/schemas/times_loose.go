@@ -51,6 +51,8 @@ func strictTime(text string) string {
 		year, month, day, clock = m[3], monthNumber(m[1]), m[2], m[4]
 	} else if ClockOnly(text) {
 		year, month, day, clock = "1970", "1", "1", text
+	} else if start, ok := periodStart(text); ok {
+		return start.Format(time.DateOnly)
 	} else {
 		return ""
 	}

@@ -37,6 +37,9 @@ type Set struct {
 	Columns []string      // the columns that distinguish a node's series; empty if it has only one
 	IDs     []int32       // each row's series, from 0
 	Step    time.Duration // a month counts as 30 days
+	// Absent is the share of steps without a row, between the first and last row of each series.
+	// Steps at which the whole node has no row do not count.
+	Absent float64
 }
 
 // Find returns the series of a table, or nil if its rows are not time series. It takes each row's
@@ -63,7 +66,22 @@ func Find(nodes []int32, times []float64, candidates iter.Seq[Column]) *Set {
 	for _, column := range key[1:] {
 		set.Columns = append(set.Columns, column.Name)
 	}
+	set.Absent = absentShare(set.IDs, steps)
 	return set
+}
+
+func absentShare(ids, steps []int32) float64 {
+	first, last, rows, spanned := map[int32]int32{}, map[int32]int32{}, 0.0, 0.0
+	for i, id := range ids {
+		if step := steps[i]; step > 0 {
+			first[id], last[id] = min(cmp.Or(first[id], step), step), max(last[id], step)
+			rows++
+		}
+	}
+	for id := range first {
+		spanned += float64(last[id] - first[id] + 1)
+	}
+	return max(0, 1-rows/spanned)
 }
 
 // stepsOf returns each row's time step, and the typical seconds between steps. Each node's distinct

@@ -3,6 +3,7 @@ package series
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"choir.example/internal/config/setting"
@@ -36,8 +37,12 @@ func Format(d time.Duration) string {
 func Horizon(flag string, step time.Duration) (string, error) {
 	const maxHorizon = 3650 * day
 	horizon, _ := setting.ParseDuration(flag)
-	if n, err := strconv.Atoi(flag); err == nil && n > 0 && time.Duration(n) <= maxHorizon/step {
-		horizon = time.Duration(n) * step
+	count, unit := strings.TrimSuffix(flag, "w"), step
+	if count != flag {
+		unit = 7 * day
+	}
+	if n, err := strconv.Atoi(count); err == nil && n > 0 && time.Duration(n) <= maxHorizon/unit {
+		horizon = time.Duration(n) * unit
 	}
 	if horizon <= 0 || horizon > maxHorizon || horizon%step != 0 {
 		return "", usererr.Usage(fmt.Sprintf("--horizon is %q; expected a number of steps, or a "+

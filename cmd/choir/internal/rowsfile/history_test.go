@@ -3,6 +3,7 @@ package rowsfile
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +49,12 @@ func paymentsFile(open int) string {
 func TestDraftsChooseAHistory(t *testing.T) {
 	daily := stepping(0, 1, 0, time.DateOnly)
 	sales, payments := seriesFile(3, 4, daily), paymentsFile(0)
+	replace := func(file, pattern, with string) string {
+		return regexp.MustCompile(pattern).ReplaceAllString(file, with)
+	}
+	gaps := replace(sales, `(?m)^.*,[0-7]\.\d\d\n`, "")
+	months := replace(seriesFile(2, 4, stepping(1, 0, 0, "2006-01")), "date", "month")
+	guests := replace(replace(payments, `,c1\d,`, ",,"), `,c(\d+),`, ",10$1.0,")
 	for name, c := range map[string]struct {
 		file, nodesBy string
 		flags         DraftFlags
@@ -59,7 +66,7 @@ func TestDraftsChooseAHistory(t *testing.T) {
 		"grouped nodes":   {file: seriesFile(101, 2, daily), nodesBy: "store", want: "by: [store+item]"},
 		"one series each": {file: seriesFile(3, 1, daily), nodesBy: "store", want: "by: [node]"},
 		"hours": {file: seriesFile(1, 1, stepping(0, 0, 1, time.RFC3339)),
-			flags: DraftFlags{Horizon: "24"}, want: "horizon: 1d, step: 1h|the key is date:"},
+			flags: DraftFlags{Horizon: "12"}, want: "horizon: 12h, step: 1h|the key is date:"},
 		"local days": {file: seriesFile(1, 4, stepping(0, 1, 0, time.RFC3339)), want: "step: 1d"},
 		"weeks": {file: seriesFile(1, 4, stepping(0, 7, 0, "20060102")),
 			flags: DraftFlags{Horizon: "14d"}, want: "horizon: 14d, step: 7d"},
@@ -68,6 +75,27 @@ func TestDraftsChooseAHistory(t *testing.T) {
 		"none": {file: sales, flags: DraftFlags{History: []string{"none"}}, want: "sku1", not: "history"},
 		"chosen": {file: sales, flags: DraftFlags{History: []string{"Store+item", "node"}},
 			want: "by: [store+item, node]"},
+		"absent zeros":   {file: gaps, nodesBy: "store", want: "forecasts may be far too high"},
+		"gaps and zeros": {file: gaps + "2020-05-08,s0,sku0,1,1,0\n", want: "step: 1d", not: "too high"},
+		"closed days": {file: replace(sales, `.*[147],s[01],.*\n`, ""), nodesBy: "store",
+			want: "step: 1d", not: "too high"},
+		"bare months": {file: months, want: "step: 30d"},
+		"cohorts":     {file: replace(months, "month", "cohort"), not: "kind: time", want: "cohort"},
+		"named cohorts": {file: replace(months, "month", "cohort"), flags: DraftFlags{Time: "cohort"},
+			want: "step: 30d"},
+		"months of events": {file: replace(payments, `-\d\d,`, ","), want: "2020-04", not: "kind: time"},
+		"ISO weeks": {file: seriesFile(1, 1, func(n int) string { return fmt.Sprintf("2020-W%d", n+1) }),
+			flags: DraftFlags{Horizon: "2w"}, want: "horizon: 14d, step: 7d"},
+		"weeks as numbers": {want: "step: 7d",
+			file: replace(seriesFile(1, 4, stepping(0, 7, 0, "20060102")), "date", "week")},
+		"the series second": {file: sales, nodesBy: "store",
+			flags: DraftFlags{History: []string{"store", "item"}}, want: "by: [item, store]"},
+		"the series omitted": {file: sales, flags: DraftFlags{History: []string{"store", "item"}},
+			want: `pass --history "item+store,store,item"`},
+		"a long horizon": {file: sales, flags: DraftFlags{Horizon: "21"}, want: "span only 40"},
+		"guests":         {file: guests, want: "such as guest", not: "finds no history"},
+		"guests with history": {file: guests, flags: DraftFlags{LabelDelay: "7d"},
+			want: "partial erasures|finds no history", not: "such as guest"},
 		"half a step": {file: sales, flags: DraftFlags{Horizon: "36h"}, want: "series' step of 1d"},
 		"unknown":     {file: sales, flags: DraftFlags{History: []string{"itme"}}, want: "has no column"},
 		"the label":   {file: sales, flags: DraftFlags{History: []string{"back"}}, want: "cannot be an"},
