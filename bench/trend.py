@@ -1,7 +1,7 @@
 """Replays generated demand that grows 5 % a month, beside XGBoost on fixed windows of recent rows.
 
     pip install pandas xgboost
-    python3 bench/trend.py ./choir --model trees
+    python3 bench/trend.py ./choir
 
 Every model is retrained each period. The best window is chosen afterwards, on the evaluated rows.
 Further arguments are passed to choir simulate replay.
