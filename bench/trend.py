@@ -15,7 +15,6 @@ import json
 import numpy as np
 import pandas as pd
 import xgboost
-
 from parties import Site
 
 START = pd.Timestamp("2024-01-01")

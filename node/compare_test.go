@@ -135,7 +135,7 @@ func TestAComparisonSampleHasHistory(t *testing.T) {
 		m := &model.Model{Name: "y", Variant: "float32", Network: network, Params: network.Initial(1),
 			Schema: job, Statistics: fedtest.Must(schemas.NewStatistics(job, sums))}
 		var got [3][]float64
-		mean, _ := job.Place("terminal_mean_1")
+		mean, _ := job.Place("terminal_mean_7")
 		fedtest.Must(g.evaluator.Sample(t.Context(), m, release,
 			func(split nodesample.Split, batch nodesample.Rows) error {
 				for _, row := range batch.Rows {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	_ "time/tzdata"
 
 	"choir.example/internal/data/schemas"
 )
@@ -220,7 +221,7 @@ func TestEditsEqualARebuild(t *testing.T) {
 func TestCalendarSteps(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	start := time.Date(2020, 1, 1, 0, 0, 0, 0, berlin)
 	for step, c := range map[string]struct {

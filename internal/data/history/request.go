@@ -27,7 +27,7 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 		for k, entity := range r.schema.History.By {
 			features := r.Features(row)[k*r.width:][:r.width]
 			if slices.ContainsFunc(features, isGiven) {
-				warn(r.checkLevel(k, features))
+				warn(r.checkGiven(features))
 				continue
 			}
 			latest = max(latest, at)
@@ -51,18 +51,29 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 	return warnings
 }
 
+// Positions among the features of a series; see schemas.HistoryColumns.
+const mean7At, levelAt, scaleAt = 0, 5, 6
+
+// checkGiven returns a warning if the features that a request brings cannot be complete.
+func (r *Recipe) checkGiven(features []float64) string {
+	hasScale := isGiven(features[scaleAt]) || r.columns[levelAt].LongTail
+	if r.season == 0 || isGiven(features[levelAt]) && hasScale {
+		return ""
+	}
+	return "history: the level or scale is missing; send all history features or none"
+}
+
 // checkLevel says why the level of entity number k is unreliable. It returns "" if the level is
 // sound, and for events.
 func (r *Recipe) checkLevel(k int, features []float64) string {
-	const mean7, level = 0, 5 // see schemas.HistoryColumns
-	switch c := &r.columns[k*r.width+level]; {
+	switch c := &r.columns[k*r.width+levelAt]; {
 	case r.season == 0:
-	case !isGiven(features[level]):
-		return "history: " + c.Name + " is missing; send all history features or none"
-	case features[level] >= c.Max && r.schema.LabelColumn().Kind == schemas.Numeric:
+	case !isGiven(features[levelAt]):
+		return "history: this " + r.schema.History.By[k] + " has no final labels; predicted without them"
+	case features[levelAt] >= c.Max && r.schema.LabelColumn().Kind == schemas.Numeric:
 		return fmt.Sprintf("history: recent values of %s exceed the model's max of %v, so the forecast "+
 			"is too low; raise max in the job's schema", r.schema.Label, c.Max)
-	case !isGiven(features[mean7]):
+	case !isGiven(features[mean7At]) && r.step >= day: // with shorter steps, the level spans more
 		return "history: this " + r.schema.History.By[k] + " has no rows in the last seven known " +
 			"steps; used older rows"
 	}
@@ -78,7 +89,7 @@ func (r *Recipe) staleness(x *Index, at int64) string {
 		if due := at - r.labelAge; r.lacks(x.labels, due) {
 			return fmt.Sprintf("stale history: the model forecasts %s ahead and needs %s up to %s; "+
 				"import the newest rows, or train a model with a longer horizon",
-				r.schema.History.Horizon, r.schema.Label, r.date(due-r.step/slotsPerStep))
+				r.schema.History.Horizon, r.schema.Label, r.date(due))
 		}
 		return ""
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // otherPeriodNames matches the names of months that do not say when a row happened.
-var otherPeriodNames = regexp.MustCompile(`(?i)cohort|vintage|expir|valid|有效|到期`)
+var otherPeriodNames = regexp.MustCompile(`(?i)cohort|vintage|expir|valid|season|fiscal|有效|到期`)
 
 // choosePeriods lets one column of months or weeks hold times. Such values may also be codes, so
 // either the caller names the column, or it forms time series in files without another date.

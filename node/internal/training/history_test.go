@@ -25,7 +25,7 @@ func TestANodeRefusesSharedHistoryInAPrivateJob(t *testing.T) {
 
 func TestQueriesReadNoHistory(t *testing.T) {
 	for _, part := range []query.Part{
-		{By: []string{"terminal"}}, {Measures: []query.Measure{{Column: "terminal_mean_1"}}},
+		{By: []string{"terminal"}}, {Measures: []query.Measure{{Column: "terminal_mean_7"}}},
 	} {
 		_, err := (&query.Question{Parts: []query.Part{part}}).Plan(nodetest.Payments(t).WithoutKeys())
 		nodetest.WantError(t, err, "queries may not read it")

@@ -115,6 +115,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	path := c.modelPath(ctx, s)
 	inputs, err := s.inputs(ctx, path, c.Values)
+	if err == nil && inputs.hasHistory {
+		err = c.checkShop()
+	}
 	if err != nil {
 		return err
 	}

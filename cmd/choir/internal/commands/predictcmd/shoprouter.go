@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
@@ -65,6 +66,23 @@ func (c *Command) shopScorer(ctx context.Context, t *cli.Terminal, path string) 
 		s.router.assign(file.Name, own.Values)
 	}
 	return s, err
+}
+
+// checkShop returns an error if the KEY=VALUE inputs name a shop whose rows the node does not have.
+func (c *Command) checkShop() error {
+	file, err := c.ReadConfig()
+	if c.URL != "" || err != nil {
+		return nil // only a node's configuration says which shops it has
+	}
+	own, err := file.OwnRows()
+	for _, input := range c.Values {
+		key, value, _ := strings.Cut(input, "=")
+		if own != nil && strings.EqualFold(key, own.Column) && !slices.Contains(own.Values, value) {
+			return usererr.WithHint(fmt.Errorf("node %s lacks the history of %s", file.Name, input),
+				"spell the shop as in "+shopsfile.Name+", and use its own node")
+		}
+	}
+	return err
 }
 
 func (c *Command) newShopRouter(t *cli.Terminal, listed *shopsfile.File) *shopRouter {
