@@ -293,7 +293,7 @@ func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) e
 	return nil
 }
 
-var dateInNote = regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d`)
+var dateInNote = regexp.MustCompile(`\d{4}-\d\d-\d\d( \d\d:\d\d)?`)
 
 // mergeNotes adds a batch's new warnings. Of those that differ only in a date, it keeps the latest.
 func mergeNotes(all, batch []string) []string {
