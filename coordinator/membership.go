@@ -56,7 +56,7 @@ func (c *Coordinator) admit(id seal.Identity) error {
 		if s.Retired(id.Root) {
 			return fmt.Errorf("node %s: %w", id.Name, errRetired)
 		}
-		if n, ok := s.Nodes[id.Name]; !ok || n.Revoked || !bytes.Equal(n.Key, id.Key) {
+		if n := s.Member(id.Name); n.Key == nil || n.Revoked || !bytes.Equal(n.Key, id.Key) {
 			return fmt.Errorf("node %s: %w", id.Name, seal.ErrRevoked)
 		}
 	case seal.RoleCoordinator:

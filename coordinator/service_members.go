@@ -14,6 +14,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -56,7 +57,7 @@ func (c operatorsService) CreateToken(
 	if role == seal.RoleNone {
 		role = seal.RoleNode
 	}
-	if role != seal.RoleNode && role != seal.RoleCoordinator {
+	if role != seal.RoleNode && role != seal.RoleCoordinator && role != device.Role {
 		return nil, status.Errorf(codes.InvalidArgument,
 			"create token: role is %q; expected node or coordinator", req.Role)
 	}
@@ -90,7 +91,11 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 		addresses = append(addresses, v.Address)
 	}
 	expires := c.deps.Now().Add(time.Duration(req.LifetimeMs) * time.Millisecond)
-	token, err := seal.NewToken(role, seal.Fingerprint(s.Root), addresses, req.Labels, expires,
+	holder := role
+	if role == device.Role {
+		holder = seal.RoleNode
+	}
+	token, err := seal.NewToken(holder, seal.Fingerprint(s.Root), addresses, req.Labels, expires,
 		c.deps.Rand)
 	if err != nil {
 		return "", status.Errorf(codes.Internal, "create token: %v", err)
@@ -106,7 +111,7 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 	err = c.proposer.Commit(ctx,
 		&choirv1.Command{Body: &choirv1.Command_CreateToken{CreateToken: &choirv1.CreateToken{
 			Id: token.ID, SecretHash: hash[:], ExpiresMs: token.Expires.UnixMilli(),
-			Role:   string(token.Role),
+			Role:   string(role),
 			Labels: req.Labels, Uses: uses,
 		}}}, func(s *state.State) bool { return s.Tokens[token.ID].SecretHash == hash })
 	if err != nil {

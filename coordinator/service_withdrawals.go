@@ -25,7 +25,7 @@ func (c withdrawalsService) Withdraw(
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "withdraw: %v", err)
 	}
-	if s.Nodes[r.Node].Withdrawn == 0 {
+	if s.Member(r.Node).Withdrawn == 0 {
 		cmd := &choirv1.Command{Body: &choirv1.Command_WithdrawNode{WithdrawNode: &choirv1.WithdrawNode{
 			Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}}}
 		if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
@@ -48,6 +48,6 @@ func (c *Coordinator) proveWithdrawal(
 	if err != nil {
 		return nil, err
 	}
-	proof, err := s.Log.Prove(s.Nodes[node].Withdrawn, head)
+	proof, err := s.Log.Prove(s.Member(node).Withdrawn, head)
 	return proof.Encode(), err
 }

@@ -56,6 +56,7 @@ type Algorithm struct {
 	steps    []int32
 	head     model.Head
 	explicit explicitSettings
+	devices  bool // whether the nodes are devices; see Settings.Population
 }
 
 // Initial returns the initial model parameters. The argument `t` holds the column statistics of the

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/protocol/device"
 	"choir.example/model"
 )
 
@@ -29,6 +30,9 @@ type Settings struct {
 	Compression Compression    `json:"compression" yaml:"compression"` // quantisation of updates
 	// clipping and differential privacy; see docs/explanation/differential-privacy.md
 	Privacy Privacy `json:"privacy" yaml:"privacy"`
+	// set to "devices" for many nodes that each hold one person's rows and are online only briefly;
+	// see docs/how-to/devices.md
+	Population string `json:"population,omitempty" yaml:"population"`
 	model.Head
 	// named strings, numbers and booleans that are passed to the trainers of an external model; see
 	// docs/how-to/trainer.md
@@ -105,6 +109,9 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	if err := setting.CheckFreeform("settings", s.ForTrainer); err != nil {
 		return nil, err
 	}
+	if s.Population != "" && s.Population != device.Population {
+		return nil, setting.Errorf("population", " is %.40q; expected devices, or omit it", s.Population)
+	}
 	local := s.Local.WithDefaults()
 	a := &Algorithm{
 		Batch: local.Batch, Stochastic: s.Compression.Rounding == "stochastic",
@@ -114,7 +121,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 			s.Local.Batch != 0,
 			s.Local != LocalSettings{}, s.Compression.setsFixedGrid(),
 			len(s.ForTrainer) > 0},
-		head: s.Head,
+		head: s.Head, devices: s.Population == device.Population,
 		Local: model.TrainConfig{
 			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,
 			Schedule: local.Schedule, Clip: local.Clip, LogitAdjustment: local.LogitAdjustment,

@@ -38,6 +38,9 @@ type Config struct {
 	// '_' and '-'.
 	Name string
 	Dir  string // directory for keys, data and unfinished work; created with mode 0700
+	// Device makes the node a device, which holds one person's rows and takes only jobs with
+	// `population: devices`. Its name is derived from its key, so Name must be empty.
+	Device bool
 	// HTTP is the address of the prediction server. If it is empty, the server does not listen. A
 	// non-loopback address requires Certificate and Key.
 	HTTP string
@@ -153,10 +156,10 @@ func (c Config) consent() training.Consent {
 }
 
 func (c Config) check() error {
-	if c.Name == "" || c.Dir == "" {
+	if c.Name == "" && !c.Device || c.Dir == "" {
 		return setting.Errorf("Name", " and Dir are required")
 	}
-	if !namePattern.MatchString(c.Name) {
+	if !c.Device && !namePattern.MatchString(c.Name) {
 		return setting.Errorf("Name",
 			" is %q; expected at most 63 characters from a-z, 0-9, ., _ and -, starting with a letter "+
 				"or digit", c.Name)

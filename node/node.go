@@ -138,6 +138,9 @@ func newNode(cfg Config, deps Deps) (_ *Node, err error) {
 	if n.id == nil || len(n.id.Chain) == 0 {
 		return nil, notEnrolled(cfg)
 	}
+	if cfg.Device {
+		cfg.Name, n.cfg.Name = n.id.Name, n.id.Name
+	}
 	if err := n.id.CheckName(cfg.Dir, cfg.Name); err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ var jobOnlyKeys = []string{
 	// These control how coordinators run rounds.
 	"weight_cap", "minimum_examples", "where", "duration", "wait", "max_attempts", "budget_rounds",
 	"protocol", "present_percent", "seen", "keep_models", "purpose", "parties",
+	"minimum_validation_rows",
 	// An experiment trains only once, from scratch.
 	"every", "window", "start",
 	// An experiment publishes no release.

@@ -119,6 +119,8 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.submitJob(b.SubmitJob)
 	case *choirv1.Command_OpenRound:
 		return t.openRound(b.OpenRound)
+	case *choirv1.Command_AdmitDevices:
+		return t.admitDevices(b.AdmitDevices)
 	case *choirv1.Command_FixGroups:
 		return t.fixGroups(b.FixGroups)
 	case *choirv1.Command_FixSharers:

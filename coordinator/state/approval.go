@@ -66,7 +66,7 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	s := audit.Scope{Model: spec.Model, Table: reads.Table, Columns: reads.Columns,
 		MoreColumns: reads.MoreColumns, Label: reads.Label, Goal: spec.Goal,
 		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds, Renews: c.Renews,
-		Encoders: encoderTerms(spec), Shareable: reads.Shareable}
+		Encoders: encoderTerms(spec), Shareable: reads.Shareable, Devices: d.Devices}
 	if d.Query {
 		s.Model, s.Question = "", reads.Question
 	}

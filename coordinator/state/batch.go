@@ -46,10 +46,10 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 				a.Node, a.Weight, spec.WeightCap)
 		}
 		_, counted := r.Accepted[a.Node]
-		if t.Nodes[a.Node].Revoked && !counted {
+		if t.Member(a.Node).Revoked && !counted {
 			revoked = append(revoked, a.Node)
 		}
-		if counted || t.Nodes[a.Node].Revoked {
+		if counted || t.Member(a.Node).Revoked {
 			twice = append(twice, a.Node)
 		}
 	}

@@ -240,7 +240,7 @@ func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte
 func (t *transition) recordEvaluators(
 	j *Job, spec *choirv1.JobSpec, now, measured int64,
 ) *reasons.Reason {
-	if !t.tracksRunOutcomes() || !j.Declared().NodesEvaluate {
+	if !t.tracksRunOutcomes() || !j.Declared().NodesEvaluate || j.Declared().Devices {
 		return nil
 	}
 	evaluators, count := j.evaluators(spec, measured)

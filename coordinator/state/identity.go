@@ -5,10 +5,10 @@ import (
 	"cmp"
 	"crypto/ed25519"
 	"fmt"
-	"maps"
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -137,7 +137,11 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 	if err := checkKey("public key", c.PublicKey); err != nil {
 		return err
 	}
-	fresh, err := t.useToken(tokenUse{c.TokenId, c.SecretHash, roleNode, c.Name, c.PublicKey,
+	role := roleNode
+	if c.Name == device.Name(c.PublicKey) {
+		role = device.Role
+	}
+	fresh, err := t.useToken(tokenUse{c.TokenId, c.SecretHash, role, c.Name, c.PublicKey,
 		c.TimeMs})
 	if err != nil {
 		return err
@@ -158,12 +162,11 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 		}
 	}
 	token := t.Tokens[c.TokenId]
-	t.Nodes = maps.Clone(t.Nodes)
 	// If the node is enrolling again, its other fields stay unchanged. In particular, it does not
 	// get back the budget that it has spent.
 	old.Key, old.Token, old.Labels = c.PublicKey, c.TokenId, token.Labels
-	t.Nodes[c.Name] = old
-	if !again {
+	t.putMember(c.Name, old)
+	if !again && role == roleNode {
 		t.Roster++
 	}
 	t.record(&audit.Enrolled{Node: c.Name, Key: c.PublicKey, Token: c.TokenId})

@@ -166,7 +166,7 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 		return fmt.Errorf("%w: %w", ErrFormat, err)
 	}
 	for i, members := range record.Members(r.Cohort) {
-		if k := slices.IndexFunc(members, func(n string) bool { return t.Nodes[n].Revoked }); k >= 0 {
+		if k := slices.IndexFunc(members, func(n string) bool { return t.Member(n).Revoked }); k >= 0 {
 			return fmt.Errorf("node %s of group %d was revoked: %w", members[k], i+1, ErrStale)
 		}
 		if m.groupsAreSets() && !sets.allow(members) {

@@ -145,7 +145,33 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
 		r.Shadow = j.Shadow.Blob
 	}
-	if r.Cohort, err = t.cohort(j, spec, kind, c); err != nil {
+	invite := t.inviteNodes
+	if j.Declared().Devices {
+		invite = t.inviteDevices
+	}
+	if err := invite(j, spec, r, c); err != nil {
+		return err
+	}
+	r.Epochs = t.newestEpochs()
+	r.Plan = planDigest(t.Cluster, j, r)
+	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
+		t.editNodes(r.Cohort, func(n *Node) { n.Reserved++ })
+	}
+	j.Rounds = append(compact(j.Rounds, r.Number), r)
+	t.record(&audit.RoundOpened{
+		Job: j.Name, Round: r.Number, Attempt: r.Attempt, RoundKind: uint8(kind), Plan: r.Plan,
+		Model: r.Model, Candidates: digestBytes(r.Candidates), Strategy: r.Strategy,
+		Cohort: r.Cohort, MinimumCohort: spec.MinimumCohort, Goal: r.Goal,
+	})
+	t.recordSteps(j, r)
+	return t.adopt(j, r, c)
+}
+
+// inviteNodes sets the cohort and the goal of a new round.
+func (t *transition) inviteNodes(
+	j *Job, spec *choirv1.JobSpec, r *Round, c *choirv1.OpenRound,
+) (err error) {
+	if r.Cohort, err = t.cohort(j, spec, r.Kind, c); err != nil {
 		return fmt.Errorf("open round %d of job %s: %w", r.Number, j.Name, err)
 	}
 	if t.AwaitsSets(j, r.Cohort) {
@@ -161,19 +187,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		r.Goal = min(r.Goal, spec.Goal)
 	}
 	t.noteSpare(r, spec, c.Available)
-	r.Epochs = t.newestEpochs()
-	r.Plan = planDigest(t.Cluster, j, r)
-	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-		t.editNodes(r.Cohort, func(n *Node) { n.Reserved++ })
-	}
-	j.Rounds = append(compact(j.Rounds, r.Number), r)
-	t.record(&audit.RoundOpened{
-		Job: j.Name, Round: r.Number, Attempt: r.Attempt, RoundKind: uint8(kind), Plan: r.Plan,
-		Model: r.Model, Candidates: digestBytes(r.Candidates), Strategy: r.Strategy,
-		Cohort: r.Cohort, MinimumCohort: spec.MinimumCohort, Goal: r.Goal,
-	})
-	t.recordSteps(j, r)
-	return t.adopt(j, r, c)
+	return nil
 }
 
 // startsWith reports whether the command that opens a round of the given kind must supply the job's
@@ -215,7 +229,11 @@ func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error)
 
 // Eligible returns the sorted names of the nodes that a job may invite, whether or not they are
 // online. A node is eligible if it is not revoked and its labels match the job's `where` setting.
+// The list is empty for a device job, which expects no device in particular; see State.MayAdmit.
 func (s *State) Eligible(spec *choirv1.JobSpec) []string {
+	if j := s.Jobs[spec.GetName()]; j != nil && j.Declared().Devices {
+		return nil
+	}
 	return slices.DeleteFunc(s.NodeNames(), func(name string) bool { return !s.Nodes[name].May(spec) })
 }
 

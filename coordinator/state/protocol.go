@@ -303,6 +303,14 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.Backtest.rows":               protocol.BaselineMetrics,
 	"choir.v1.Backtest.from":               protocol.BaselineMetrics,
 
+	"choir.v1.JobSpec.minimum_validation_rows": protocol.Devices,
+	"choir.v1.OpenRound.devices":               protocol.Devices,
+	"choir.v1.Command.admit_devices":           protocol.Devices,
+	"choir.v1.AdmitDevices.key":                protocol.Devices,
+	"choir.v1.AdmitDevices.term":               protocol.Devices,
+	"choir.v1.AdmitDevices.devices":            protocol.Devices,
+	"choir.v1.AdmitDevices.time_ms":            protocol.Devices,
+
 	"choir.v1.AbandonRound.cause": protocol.ReasonCodes,
 	"choir.v1.EndJob.cause":       protocol.ReasonCodes,
 	"choir.v1.Reason.code":        protocol.ReasonCodes,

@@ -15,13 +15,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// editNodes calls change on a copy of each named node, and stores the copies.
+// editNodes calls change on a copy of each named node, and stores the copies. It skips devices.
 func (t *transition) editNodes(names []string, change func(*Node)) {
 	t.Nodes = maps.Clone(t.Nodes)
 	for _, name := range names {
-		n := t.Nodes[name]
-		change(&n)
-		t.Nodes[name] = n
+		if n, ok := t.Nodes[name]; ok {
+			change(&n)
+			t.Nodes[name] = n
+		}
 	}
 }
 

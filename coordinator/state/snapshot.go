@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/dp"
 )
 
@@ -149,7 +150,8 @@ func (s *State) checkRound(r *Round) error {
 		// check.
 		return nil
 	}
-	enrolled := func(name string) bool { _, ok := s.Nodes[name]; return ok }
+	// A device may have expired since the round took it.
+	enrolled := func(name string) bool { _, ok := s.Nodes[name]; return ok || device.IsName(name) }
 	strangers := slices.ContainsFunc(r.Cohort, func(name string) bool { return !enrolled(name) })
 	if strangers || !slices.IsSorted(r.Cohort) || r.Incidents == nil {
 		return errors.New("the cohort is not a sorted list of enrolled nodes")

@@ -116,6 +116,9 @@ type State struct {
 	// without secure aggregation, and the fixed sets of nodes whose results are always summed
 	// together.
 	Tables map[string]TableReports `json:",omitempty"`
+
+	// Devices holds the enrolled devices, which Nodes omits. See State.Member.
+	Devices map[string]Node `json:",omitempty"`
 }
 
 // Coordinator describes a coordinator that is a voting member of the Raft group.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -41,7 +42,7 @@ func (t *transition) createToken(c *choirv1.CreateToken) error {
 	if _, ok := t.Tokens[c.Id]; ok {
 		return fmt.Errorf("token %s %w", c.Id, ErrExists)
 	}
-	if c.Role != roleNode && c.Role != roleCoordinator {
+	if c.Role != roleNode && c.Role != roleCoordinator && c.Role != device.Role {
 		return fmt.Errorf("cannot create a token for role %q: tokens are only for nodes and coordinators",
 			c.Role)
 	}

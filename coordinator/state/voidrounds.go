@@ -24,7 +24,7 @@ func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	awaitsParties := j.MustSpec().Parties > 0 && j.lastClosed() == nil
 	switch charged := r.Phase == PhaseCharged; {
-	case c.Waits && (charged || c.Skip || !awaitsParties &&
+	case c.Waits && (charged || c.Skip || !awaitsParties && !j.Declared().Devices &&
 		len(j.WholeIn(r.Kind, r.Number))+len(jobspec.Encoders(j.MustSpec())) == 0):
 		return fmt.Errorf("%w: the waits flag is allowed only for a job with fixed sets or encoders, "+
 			"or one that waits for its parties, and only before the round is charged",

@@ -15,7 +15,7 @@ func (s *State) Withdrawal(b []byte) (*audit.Withdrawn, error) {
 	if err != nil || !ok {
 		return nil, fmt.Errorf("%w: the record is not a valid withdrawal", ErrFormat)
 	}
-	return r, r.Check(s.Cluster, s.Nodes[r.Node].Key)
+	return r, r.Check(s.Cluster, s.Member(r.Node).Key)
 }
 
 // withdraw removes a node from the federation at the node's own request. The node is revoked, just
@@ -28,14 +28,14 @@ func (t *transition) withdraw(c *choirv1.WithdrawNode) error {
 	if err := checkTime(c.TimeMs); err != nil {
 		return err
 	}
-	n := t.Nodes[r.Node]
+	n := t.Member(r.Node)
 	if n.Withdrawn > 0 {
 		return nil
 	}
 	t.recordDate(c.TimeMs)
 	t.record(r)
 	n.Revoked, n.Withdrawn = true, t.Log.Size()-1
-	t.Nodes = put(t.Nodes, r.Node, n)
+	t.putMember(r.Node, n)
 	t.Roster++
 	return nil
 }

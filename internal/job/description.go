@@ -47,6 +47,8 @@ type Description struct {
 	Parties uint32 `yaml:"parties"`
 	// minimum number of training examples; a node with fewer declines the job
 	MinimumExamples int64 `yaml:"minimum_examples"`
+	// for devices: number of validation rows that a release waits for; default: 200
+	MinimumValidationRows uint32 `yaml:"minimum_validation_rows"`
 	// number of updates that a round waits for; 0 means one from every eligible node
 	Goal uint32 `yaml:"goal"`
 	// percentage of extra nodes to invite beyond the goal. If a masked job's goal is close to its

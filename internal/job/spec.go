@@ -36,6 +36,7 @@ func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 		same(&d.MinimumCohort, &s.MinimumCohort),
 		same(&d.Parties, &s.Parties),
 		same(&d.MinimumExamples, &s.MinimumExamples),
+		same(&d.MinimumValidationRows, &s.MinimumValidationRows),
 		same(&d.Goal, &s.Goal),
 		same(&d.OverSelection, &s.OverSelectionPercent),
 		same(&d.MaxAttempts, &s.MaxAttempts),

@@ -51,6 +51,9 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	if s.Privacy, err = protect.Plan(p, int(rounds)); err != nil {
 		return err
 	}
+	if d.ForDevices() { // its specification must name the protection, even if that is the default
+		s.Privacy.Updates = p.Updates
+	}
 	s.Local.LearningRate = recurringRate(*s, runs, int(rounds))
 	return nil
 }

@@ -204,6 +204,8 @@ const (
 	Parties Feature = V5
 	// FirstRunRetries repeats a run early if too few nodes evaluated a job's first model.
 	FirstRunRetries Feature = V5
+	// Devices adds devices as members, and jobs with `population: devices`.
+	Devices Feature = V5
 
 	// Models and training
 	//

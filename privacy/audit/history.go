@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 )
 
@@ -220,7 +221,8 @@ func (h *history) createToken(r *TokenCreated) error {
 	if h.tokens[r.ID] != nil {
 		return fmt.Errorf("token %s was created twice", r.ID)
 	}
-	if r.Role != string(seal.RoleNode) && r.Role != string(seal.RoleCoordinator) {
+	if r.Role != string(seal.RoleNode) && r.Role != string(seal.RoleCoordinator) &&
+		r.Role != device.Role {
 		return fmt.Errorf("token %s is for role %q, but only nodes and coordinators can join "+
 			"with a token",
 			r.ID, r.Role)
@@ -269,7 +271,11 @@ func (h *history) enrol(r *Enrolled) error {
 			return fmt.Errorf("node %s enrolled with a key that was revoked", r.Node)
 		}
 	}
-	if err := h.useToken(r.Token, seal.RoleNode, r.Key); err != nil {
+	role := seal.RoleNode
+	if r.Node == device.Name(r.Key) {
+		role = device.Role
+	}
+	if err := h.useToken(r.Token, role, r.Key); err != nil {
 		return fmt.Errorf("node %s enrolled with %w", r.Node, err)
 	}
 	if h.nodes[r.Node] != nil {

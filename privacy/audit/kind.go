@@ -120,6 +120,8 @@ var kinds = [...]recordKind{
 
 	KindSchemaExtended: kindOf("schema extended", (*history).extendSchema),
 
+	KindAdmitted: kindOf("devices admitted", (*history).admit),
+
 	KindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
 }
 

@@ -260,6 +260,8 @@ func (l Ledger) After(r Record) Ledger {
 		l.Accounts = maps.Clone(l.Accounts)
 	case *RoundOpened:
 		job = r.Job
+	case *Admitted:
+		job = r.Job
 	case *WrittenOff:
 		job = r.Job
 	case *JobUpdated:
@@ -292,6 +294,9 @@ func (l *Ledger) read(r Record, inPlace bool) {
 		}
 	case *RoundOpened:
 		l.charge(r, inPlace)
+	case *Admitted:
+		l.charge(&RoundOpened{Job: r.Job, Round: r.Round, RoundKind: r.RoundKind, Cohort: r.Devices},
+			inPlace)
 	case *WrittenOff:
 		l.writeOff(r, inPlace)
 	case *JobUpdated:

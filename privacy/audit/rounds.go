@@ -113,6 +113,7 @@ type attemptHistory struct {
 	phase    phase
 	batches  map[[32]byte]bool
 	sum      [32]byte        // digest of the sum of the last accepted batch of updates
+	admitted map[string]bool // devices that joined the cohort after the round opened
 	accepted map[string]bool // nodes whose updates were accepted
 	// goal is the number of updates that the attempt waits for. No further batch is accepted once
 	// it is reached.
@@ -127,7 +128,7 @@ type attemptHistory struct {
 
 func (a *attemptHistory) invites(node string) bool {
 	_, ok := slices.BinarySearch(a.Cohort, node)
-	return ok
+	return ok || a.admitted[node]
 }
 
 func (h *history) submit(r *JobSubmitted) error {
@@ -286,7 +287,8 @@ func (h *history) checkCohort(j *jobHistory, r *RoundOpened) error {
 			return fmt.Errorf("the cohort contains node %s, which is revoked or not enrolled", n)
 		}
 	}
-	if r.MinimumCohort < 1 || r.Goal < r.MinimumCohort || uint64(r.Goal) > uint64(len(r.Cohort)) {
+	reachable := uint64(r.Goal) <= uint64(len(r.Cohort)) || j.terms.checksIn()
+	if r.MinimumCohort < 1 || r.Goal < r.MinimumCohort || !reachable {
 		return fmt.Errorf("the goal is %d updates, the cohort has %d nodes and the minimum cohort is "+
 			"%d; expected 1 <= minimum cohort <= goal <= cohort size",
 			r.Goal, len(r.Cohort), r.MinimumCohort)
@@ -295,7 +297,7 @@ func (h *history) checkCohort(j *jobHistory, r *RoundOpened) error {
 		return fmt.Errorf("the minimum cohort is %d, but was %d in the previous round",
 			r.MinimumCohort, j.last.MinimumCohort)
 	}
-	return nil
+	return j.checkPopulation(r.Cohort)
 }
 
 // accept checks a BatchAccepted record and adds its updates to the attempt's totals.

@@ -32,6 +32,7 @@ type Scope struct {
 	Encoders []Encoder
 	// Shareable lists the columns for which nodes may propose new values; see SchemaExtended.
 	Shareable []string
+	Devices   bool // whether the job's nodes are devices
 }
 
 // Encoder identifies the pretrained model that converts the text in a column into vectors.
@@ -66,7 +67,7 @@ func (s *Scope) visit(v visitor) {
 	if s.IsZero() {
 		v.fail("the optional scope is empty; the field must be non-empty or omitted")
 	}
-	lists := len(s.Encoders)+len(s.Shareable) > 0
+	lists := len(s.Encoders)+len(s.Shareable) > 0 || s.Devices
 	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || lists) {
 		return
 	}
@@ -97,14 +98,19 @@ func (s *Scope) visit(v visitor) {
 		v.str(&e.Name)
 		v.str(&e.Digest)
 	})
-	if !v.more(len(s.Shareable) > 0) {
+	if !v.more(len(s.Shareable) > 0 || s.Devices) {
 		if len(s.Encoders) == 0 {
 			v.fail("the optional list of encoders is empty; the field must be non-empty or omitted")
 		}
 		return
 	}
 	list(v, &s.Shareable, v.str)
-	if len(s.Shareable) == 0 {
+	if v.more(s.Devices) {
+		v.bool(&s.Devices)
+		if !s.Devices {
+			v.fail("the optional flag for devices is false; the field must be true or omitted")
+		}
+	} else if len(s.Shareable) == 0 {
 		v.fail("the optional list of shareable columns is empty; the field must be non-empty or omitted")
 	}
 }
@@ -178,7 +184,8 @@ func (j *jobHistory) checkScope(r *RoundOpened) error {
 	}
 	limit := j.submitted + j.added + j.recurred
 	switch goal := j.terms.Scope.Goal; {
-	case goal > 0 && r.Goal > goal:
+	// Counts and evaluations take as many devices as check in.
+	case goal > 0 && r.Goal > goal && !j.terms.checksIn():
 		return errors.New("the round's goal exceeds the goal in the job's terms")
 	case r.RoundKind == roundTraining && j.trainings >= limit:
 		return fmt.Errorf("the job's terms allow only %d training rounds", limit)

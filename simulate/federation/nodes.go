@@ -220,7 +220,7 @@ func (f *Federation) importRows(s *node.Store, parts datasets.Parts, name string
 		part node.Part
 		rows []schemas.Row
 	}{{node.Train, parts.Train}, {node.Validation, parts.Validation}, {node.Held, parts.Held}} {
-		if len(p.rows) == 0 && p.part == node.Validation {
+		if len(p.rows) == 0 && (p.part == node.Validation || f.cfg.Deployed) {
 			continue
 		}
 		file, label := &bytes.Buffer{}, fmt.Sprintf("%s-%s.csv", name, p.part)

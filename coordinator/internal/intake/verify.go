@@ -69,7 +69,8 @@ func openEnvelope(
 	if p == nil {
 		return u, refuse(audit.ReasonEncoding, "%w", u.invalid)
 	}
-	node, ok := s.Nodes[p.Node]
+	node := s.Member(p.Node)
+	ok := node.Key != nil
 	if !ok {
 		return u, refuse(audit.ReasonSignature, "the update is from node %q, which is not enrolled",
 			p.Node)

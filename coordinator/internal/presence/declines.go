@@ -228,7 +228,7 @@ func (d *Declines) DeclinedFunc(
 	for _, node := range append(d.Nodes(key), declinedElsewhere...) {
 		declined[node] = true
 	}
-	return func(node string) bool { return declined[node] || s.Nodes[node].Revoked }
+	return func(node string) bool { return declined[node] || s.Member(node).Revoked }
 }
 
 // Unmasked lists the nodes that have reported to any coordinator that they already helped to unmask

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
@@ -36,6 +37,9 @@ func (rs *Rounds) aggregationOf(job string, r *state.Round) aggregation {
 	a := leaderAttempt{rs, job, r, s.Jobs[job].MustSpec(), s.Jobs[job].Declared()}
 	if r.Masks != nil {
 		return maskedAggregation{a, rs.setupOf(s, job, r)}
+	}
+	if a.declared.Devices {
+		return checkIn{plainAggregation{a}, map[string]time.Time{}}
 	}
 	return plainAggregation{a}
 }

@@ -257,7 +257,7 @@ func (rs *Rounds) verifyMessage(
 			}
 			work = u.next().work
 		}
-		if l.keys, wrong = secagg.ReadKeys(work, node, s.Nodes[node].Key, req.Message); wrong == nil {
+		if l.keys, wrong = secagg.ReadKeys(work, node, s.Member(node).Key, req.Message); wrong == nil {
 			l.keys.Validates, wrong = req.Validates, e.CheckWeight(l.keys.Weight)
 		}
 	case stepProbe:

@@ -264,6 +264,9 @@ func bitmap(roster, names []string) []byte {
 func (rs *Rounds) survey(
 	ctx context.Context, s *state.State, j *state.Job, job *choirv1.JobSpec,
 ) presence.Statuses {
+	if j.Declared().Devices {
+		return rs.Survey(ctx, s, j, 0)
+	}
 	within := SeenWindow(job)
 	if lastClosed(j) == nil {
 		// Before its first round, a job waits briefly for nodes that have never connected. Include

@@ -43,7 +43,8 @@ func (n *Notifier) Notify() {
 func ShouldNotify(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
 		return a.Attempts() == b.Attempts() && isCollecting(a) == isCollecting(b) &&
-			maskedStep(a) == maskedStep(b) && failedGroups(a) == failedGroups(b)
+			maskedStep(a) == maskedStep(b) && failedGroups(a) == failedGroups(b) &&
+			(!isCollecting(a) || a.Active().Invited == b.Active().Invited)
 	}
 	// A new state shares its unchanged slices with the previous state, so comparing their lengths
 	// and addresses is enough.

@@ -63,6 +63,10 @@ func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey, speak
 		whole = max(whole, job.LongestMs)
 	}
 	open := rs.Openings.Of(key)
+	// A round that admits devices stays open beyond its duration while it has too few updates.
+	if j := rs.Replica.State().Jobs[key.Job]; j != nil && j.Declared().ChecksIn() {
+		return whole
+	}
 	if open.At.IsZero() || open.term != rs.Replica.Term() {
 		return whole
 	}

@@ -56,12 +56,16 @@ func (rs *Rounds) plan(
 		rs.logExcluded(s, name, nodes.excluded)
 		early := rs.preparations.shouldWait(name, nodes, rs.Config.Now()) &&
 			(job.Goal == 0 || len(nodes.free) < int(job.Goal))
-		if nodes.enough(job, waited) && sealable(s) && !early && !s.AwaitsSets(j, nodes.free) {
+		open := &choirv1.OpenRound{Key: key, Kind: kind, Roster: s.Roster, Term: term,
+			Seed: seeds.Derive("choir/round/v1", job.Seed, key.Job, key.Round)}
+		ready := nodes.enough(job, waited) && !early && !s.AwaitsSets(j, nodes.free)
+		if j.Declared().Devices {
+			ready = rs.planDevices(s, job, open, all, waited)
+		} else if ready {
 			sets, free := planSets(s, j, all, nodes)
-			open := &choirv1.OpenRound{
-				Key: key, Kind: kind, Seed: seeds.Derive("choir/round/v1", job.Seed, key.Job, key.Round),
-				Roster: s.Roster, Available: bitmap(s.NodeNames(), free), Term: term, Sets: sets,
-			}
+			open.Available, open.Sets = bitmap(s.NodeNames(), free), sets
+		}
+		if ready && sealable(s) {
 			if protocol.PrivacyBudgets.In(s.Speaks()) {
 				open.TimeMs = rs.Config.Now().UnixMilli()
 			}

@@ -80,6 +80,7 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 	if r == nil {
 		return nil, fmt.Errorf("open round %d of job %s: %w", plan.Key.Round, job, state.ErrStale)
 	}
+	rs.turns.note(rs.Replica.State(), job, r, plan.Devices, rs.Config.Now())
 	return r, nil
 }
 

@@ -99,6 +99,7 @@ type Rounds struct {
 	reports      maskingReports
 	vectors      publicVectors
 	preparations preparations
+	turns        turns
 	waits        waitTimes
 	diskFailed   func(error) // logs a failed disk write; limits how often it logs
 

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/protocol/device"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -41,6 +42,7 @@ type Declared struct {
 	PaysAttempts bool
 	Settings     string // settings for external trainers, as JSON; empty if there are none
 	Query        bool   // the job is a query and trains no model
+	Devices      bool   // the job's nodes are devices
 
 	// deterministic is true if a node's gradients depend only on the model and the node's rows,
 	// without any randomness.
@@ -77,7 +79,7 @@ func protectionOf(p fedavg.Privacy) protection {
 func Declare(spec *choirv1.JobSpec) Declared {
 	var sections struct {
 		Architecture, Privacy, Settings json.RawMessage
-		Recommend                       string
+		Recommend, Population           string
 		Strategy                        struct{ Name string }
 		Local                           struct{ Optimiser struct{ Kind string } }
 	}
@@ -96,6 +98,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
 	d.Masks, d.period = mechanism.MasksOf(privacy), spec.GetEveryRounds()
 	d.Settings, d.Query = string(sections.Settings), IsQuery(spec)
+	d.Devices = sections.Population == device.Population
 	d.FixedGroups = d.Masks.On && d.Family.FixedGroups
 	d.deterministic = !p.Protects() &&
 		(sections.Strategy.Name == "fedsgd" || sections.Local.Optimiser.Kind == "gd")
@@ -137,8 +140,8 @@ func (d Declared) Guarded() bool { return d.Masks.On || d.Privacy.Protects() }
 // NeedsSets reports whether the job's evaluations and column statistics may only be summed over
 // fixed sets of nodes. This is true for masked jobs without differential privacy. A private job
 // needs no fixed sets, because it has no evaluations and spends privacy budget on every statistic
-// that it computes.
-func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() }
+// that it computes. Devices cannot form sets, so they add each row to only one such sum.
+func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() && !d.Devices }
 
 // WholeGroups reports whether each secure aggregation group in the given round must consist of
 // exactly one fixed set of nodes. If the result is false, a group may contain several fixed sets.

@@ -58,6 +58,7 @@ func Needs(s *fedavg.Settings) uint32 {
 		protocol.SecureAggregation.NeededIf(masks || s.Privacy.Noise != ""),
 		protocol.PrivacyFilters.NeededIf(s.Privacy.Window != 0),
 		protocol.CalibratedClipping.NeededIf(s.Privacy.Clipping != ""),
+		protocol.Devices.NeededIf(s.Population != ""),
 		protocol.CoarseHistograms.NeededIf(s.Compression.Histograms == family.CoarseHistograms),
 	)
 }

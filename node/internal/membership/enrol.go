@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	"choir.example/node/internal/identity"
@@ -48,6 +49,9 @@ func Enrol(ctx context.Context, name string, token *seal.Token, deps Deps) error
 		if id.Key, err = seal.NewKey(deps.Rand); err != nil {
 			return err
 		}
+	}
+	if name == "" {
+		name = device.Name(id.Public())
 	}
 	id.Name, id.Addresses = name, token.Addresses
 	e := &enrolment{id, token, deps}

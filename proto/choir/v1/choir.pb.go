@@ -4072,10 +4072,12 @@ type JobSpec struct {
 	Query []byte `protobuf:"bytes,130,opt,name=query,proto3" json:"query,omitempty"`
 	// If true, the quality gates also check a variant's cross entropy and how far its predictions are
 	// from those of float32.
-	GateAnswers   bool   `protobuf:"varint,140,opt,name=gate_answers,json=gateAnswers,proto3" json:"gate_answers,omitempty"`
-	Parties       uint32 `protobuf:"varint,200,opt,name=parties,proto3" json:"parties,omitempty"` // the job's first round waits until this many nodes can participate
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	GateAnswers bool   `protobuf:"varint,140,opt,name=gate_answers,json=gateAnswers,proto3" json:"gate_answers,omitempty"`
+	Parties     uint32 `protobuf:"varint,200,opt,name=parties,proto3" json:"parties,omitempty"` // the job's first round waits until this many nodes can participate
+	// In a job for devices, the number of validation rows that a release waits for.
+	MinimumValidationRows uint32 `protobuf:"varint,220,opt,name=minimum_validation_rows,json=minimumValidationRows,proto3" json:"minimum_validation_rows,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *JobSpec) Reset() {
@@ -4531,6 +4533,13 @@ func (x *JobSpec) GetGateAnswers() bool {
 func (x *JobSpec) GetParties() uint32 {
 	if x != nil {
 		return x.Parties
+	}
+	return 0
+}
+
+func (x *JobSpec) GetMinimumValidationRows() uint32 {
+	if x != nil {
+		return x.MinimumValidationRows
 	}
 	return 0
 }
@@ -12544,6 +12553,7 @@ type Command struct {
 	//	*Command_ConfirmOrders
 	//	*Command_WithdrawNode
 	//	*Command_MoveCoordinator
+	//	*Command_AdmitDevices
 	//	*Command_RecordWeights
 	Body isCommand_Body `protobuf_oneof:"body"`
 	// The person who issued the command. It is absent if no person did, and before protocol 3.
@@ -12961,6 +12971,15 @@ func (x *Command) GetMoveCoordinator() *MoveCoordinator {
 	return nil
 }
 
+func (x *Command) GetAdmitDevices() *AdmitDevices {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AdmitDevices); ok {
+			return x.AdmitDevices
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRecordWeights() *Weights {
 	if x != nil {
 		if x, ok := x.Body.(*Command_RecordWeights); ok {
@@ -13155,6 +13174,10 @@ type Command_MoveCoordinator struct {
 	MoveCoordinator *MoveCoordinator `protobuf:"bytes,92,opt,name=move_coordinator,json=moveCoordinator,proto3,oneof"`
 }
 
+type Command_AdmitDevices struct {
+	AdmitDevices *AdmitDevices `protobuf:"bytes,220,opt,name=admit_devices,json=admitDevices,proto3,oneof"`
+}
+
 type Command_RecordWeights struct {
 	RecordWeights *Weights `protobuf:"bytes,90,opt,name=record_weights,json=recordWeights,proto3,oneof"` // for model files created before protocol 4
 }
@@ -13238,6 +13261,8 @@ func (*Command_ConfirmOrders) isCommand_Body() {}
 func (*Command_WithdrawNode) isCommand_Body() {}
 
 func (*Command_MoveCoordinator) isCommand_Body() {}
+
+func (*Command_AdmitDevices) isCommand_Body() {}
 
 func (*Command_RecordWeights) isCommand_Body() {}
 
@@ -14105,6 +14130,7 @@ type OpenRound struct {
 	Sets           bool     `protobuf:"varint,21,opt,name=sets,proto3" json:"sets,omitempty"`
 	Reviewed       []uint32 `protobuf:"varint,80,rep,packed,name=reviewed,proto3" json:"reviewed,omitempty"`                             // see Task.reviewed
 	BaselineCounts bool     `protobuf:"varint,190,opt,name=baseline_counts,json=baselineCounts,proto3" json:"baseline_counts,omitempty"` // see Task.baseline_counts
+	Devices        []string `protobuf:"bytes,220,rep,name=devices,proto3" json:"devices,omitempty"`                                      // in a masked job for devices, the sorted cohort
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -14244,6 +14270,82 @@ func (x *OpenRound) GetBaselineCounts() bool {
 	return false
 }
 
+func (x *OpenRound) GetDevices() []string {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
+// AdmitDevices adds devices that have checked in to the cohort of an open, unmasked round.
+type AdmitDevices struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`                   // term of the leader that planned the round
+	Devices       []string               `protobuf:"bytes,3,rep,name=devices,proto3" json:"devices,omitempty"`              // sorted
+	TimeMs        int64                  `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdmitDevices) Reset() {
+	*x = AdmitDevices{}
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdmitDevices) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdmitDevices) ProtoMessage() {}
+
+func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdmitDevices.ProtoReflect.Descriptor instead.
+func (*AdmitDevices) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+}
+
+func (x *AdmitDevices) GetKey() *RoundKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *AdmitDevices) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *AdmitDevices) GetDevices() []string {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
+func (x *AdmitDevices) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 // FixGroups ends STEP_KEYS of a masked round and assigns the nodes to groups.
 type FixGroups struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -14260,7 +14362,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14272,7 +14374,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14285,7 +14387,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -14342,7 +14444,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14354,7 +14456,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14367,7 +14469,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Share) GetNode() string {
@@ -14398,7 +14500,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14410,7 +14512,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14423,7 +14525,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -14474,7 +14576,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14486,7 +14588,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14499,7 +14601,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -14544,7 +14646,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14556,7 +14658,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14569,7 +14671,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -14615,7 +14717,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14627,7 +14729,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14640,7 +14742,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -14703,7 +14805,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14715,7 +14817,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14728,7 +14830,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *Accepted) GetNode() string {
@@ -14765,7 +14867,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14777,7 +14879,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14790,7 +14892,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -14834,7 +14936,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14846,7 +14948,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14859,7 +14961,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -14927,7 +15029,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14939,7 +15041,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14952,7 +15054,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -15067,7 +15169,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15079,7 +15181,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15092,7 +15194,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -15148,7 +15250,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15160,7 +15262,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15173,7 +15275,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -15259,7 +15361,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15271,7 +15373,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15284,7 +15386,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -15363,7 +15465,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15375,7 +15477,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15388,7 +15490,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -15435,7 +15537,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15447,7 +15549,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15460,7 +15562,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -15479,7 +15581,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15491,7 +15593,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15504,7 +15606,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -15524,7 +15626,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15536,7 +15638,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15549,7 +15651,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -15575,7 +15677,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15587,7 +15689,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15600,7 +15702,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -15620,7 +15722,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15632,7 +15734,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15645,7 +15747,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -15665,7 +15767,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15677,7 +15779,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15690,7 +15792,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -15722,7 +15824,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15734,7 +15836,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15747,7 +15849,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -15811,7 +15913,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15823,7 +15925,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15836,7 +15938,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -15879,7 +15981,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15891,7 +15993,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15904,7 +16006,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -15933,7 +16035,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15945,7 +16047,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15958,7 +16060,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -16003,7 +16105,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16015,7 +16117,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16028,7 +16130,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -16115,7 +16217,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16127,7 +16229,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16140,7 +16242,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -16190,7 +16292,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16202,7 +16304,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16215,7 +16317,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -16253,7 +16355,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16265,7 +16367,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16278,7 +16380,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *EndJob) GetJob() string {
@@ -16344,7 +16446,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16356,7 +16458,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16369,7 +16471,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -16426,7 +16528,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16438,7 +16540,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16451,7 +16553,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -16486,7 +16588,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16498,7 +16600,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16511,7 +16613,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -16540,7 +16642,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16552,7 +16654,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16565,7 +16667,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -16603,7 +16705,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16615,7 +16717,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16628,7 +16730,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -16671,7 +16773,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16683,7 +16785,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16696,7 +16798,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -16726,7 +16828,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16738,7 +16840,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16751,7 +16853,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -16788,7 +16890,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16800,7 +16902,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16813,7 +16915,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *RollBack) GetModel() string {
@@ -16857,7 +16959,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16869,7 +16971,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16882,7 +16984,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -16924,7 +17026,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16936,7 +17038,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16949,7 +17051,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -16977,7 +17079,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16989,7 +17091,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17002,7 +17104,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -17026,7 +17128,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17038,7 +17140,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17051,7 +17153,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -17082,7 +17184,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17094,7 +17196,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17107,7 +17209,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -17142,7 +17244,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17154,7 +17256,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17167,7 +17269,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -17195,7 +17297,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17207,7 +17309,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17220,7 +17322,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -17245,7 +17347,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17257,7 +17359,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17270,7 +17372,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 type ListOrdersRequest struct {
@@ -17283,7 +17385,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17295,7 +17397,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17308,7 +17410,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -17335,7 +17437,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17347,7 +17449,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17360,7 +17462,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -17390,7 +17492,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17402,7 +17504,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17415,7 +17517,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -17458,7 +17560,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17470,7 +17572,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17483,7 +17585,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -17528,7 +17630,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17540,7 +17642,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17553,7 +17655,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -17597,7 +17699,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17609,7 +17711,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17622,7 +17724,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -17656,7 +17758,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17668,7 +17770,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17681,7 +17783,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -17708,7 +17810,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17720,7 +17822,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17733,7 +17835,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -17759,7 +17861,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17771,7 +17873,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17784,7 +17886,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -17806,7 +17908,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17818,7 +17920,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17831,7 +17933,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -17851,7 +17953,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17863,7 +17965,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17876,7 +17978,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -17902,7 +18004,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17914,7 +18016,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17927,7 +18029,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -17970,7 +18072,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17982,7 +18084,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17995,7 +18097,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -18029,7 +18131,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18041,7 +18143,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18054,7 +18156,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -18121,7 +18223,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18133,7 +18235,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18146,7 +18248,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -18225,7 +18327,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18237,7 +18339,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18250,7 +18352,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -18300,7 +18402,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18312,7 +18414,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18325,7 +18427,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -18362,7 +18464,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18374,7 +18476,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18387,7 +18489,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -18431,7 +18533,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18443,7 +18545,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18456,7 +18558,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -18497,7 +18599,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18509,7 +18611,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18522,7 +18624,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *OddNode) GetNode() string {
@@ -18559,7 +18661,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18571,7 +18673,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18584,7 +18686,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -18647,7 +18749,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18659,7 +18761,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18672,7 +18774,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -18701,7 +18803,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18713,7 +18815,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18726,7 +18828,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -18762,7 +18864,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18774,7 +18876,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18787,7 +18889,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -18829,7 +18931,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18841,7 +18943,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18854,7 +18956,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -18932,7 +19034,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18944,7 +19046,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18957,7 +19059,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -19046,7 +19148,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19058,7 +19160,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19071,7 +19173,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -19117,7 +19219,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19129,7 +19231,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19142,7 +19244,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 type Overview struct {
@@ -19162,7 +19264,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19174,7 +19276,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19187,7 +19289,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *Overview) GetCluster() string {
@@ -19280,7 +19382,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19292,7 +19394,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19305,7 +19407,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -19460,7 +19562,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19472,7 +19574,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19485,7 +19587,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -19527,7 +19629,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19539,7 +19641,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19552,7 +19654,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -19593,7 +19695,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19605,7 +19707,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19618,7 +19720,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *Concern) GetKind() string {
@@ -19990,7 +20092,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\arequest\x18\x02 \x01(\v2\x19.choir.v1.ExchangeRequestR\arequest\"\f\n" +
 	"\n" +
-	"RelayReply\"\xa3\x0f\n" +
+	"RelayReply\"\xdc\x0f\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -20063,7 +20165,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12\x15\n" +
 	"\x05query\x18\x82\x01 \x01(\fR\x05query\x12\"\n" +
 	"\fgate_answers\x18\x8c\x01 \x01(\bR\vgateAnswers\x12\x19\n" +
-	"\aparties\x18\xc8\x01 \x01(\rR\aparties\"L\n" +
+	"\aparties\x18\xc8\x01 \x01(\rR\aparties\x127\n" +
+	"\x17minimum_validation_rows\x18\xdc\x01 \x01(\rR\x15minimumValidationRows\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +
@@ -20736,7 +20839,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xd1\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\x91\x15\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -20790,7 +20893,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"give_order\x187 \x01(\v2\x13.choir.v1.GiveOrderH\x00R\tgiveOrder\x12@\n" +
 	"\x0econfirm_orders\x188 \x01(\v2\x17.choir.v1.ConfirmOrdersH\x00R\rconfirmOrders\x12=\n" +
 	"\rwithdraw_node\x18< \x01(\v2\x16.choir.v1.WithdrawNodeH\x00R\fwithdrawNode\x12F\n" +
-	"\x10move_coordinator\x18\\ \x01(\v2\x19.choir.v1.MoveCoordinatorH\x00R\x0fmoveCoordinator\x12:\n" +
+	"\x10move_coordinator\x18\\ \x01(\v2\x19.choir.v1.MoveCoordinatorH\x00R\x0fmoveCoordinator\x12>\n" +
+	"\radmit_devices\x18\xdc\x01 \x01(\v2\x16.choir.v1.AdmitDevicesH\x00R\fadmitDevices\x12:\n" +
 	"\x0erecord_weights\x18Z \x01(\v2\x11.choir.v1.WeightsH\x00R\rrecordWeights\x12\x1f\n" +
 	"\x03act\x182 \x01(\v2\r.choir.v1.ActR\x03act\x12+\n" +
 	"\aweights\x18[ \x01(\v2\x11.choir.v1.WeightsR\aweights\x128\n" +
@@ -20864,7 +20968,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
-	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xd2\x03\n" +
+	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xed\x03\n" +
 	"\tOpenRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -20884,7 +20988,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05adopt\x18\x14 \x01(\v2\x13.choir.v1.FixGroupsR\x05adopt\x12\x12\n" +
 	"\x04sets\x18\x15 \x01(\bR\x04sets\x12\x1a\n" +
 	"\breviewed\x18P \x03(\rR\breviewed\x12(\n" +
-	"\x0fbaseline_counts\x18\xbe\x01 \x01(\bR\x0ebaselineCounts\"\xb6\x01\n" +
+	"\x0fbaseline_counts\x18\xbe\x01 \x01(\bR\x0ebaselineCounts\x12\x19\n" +
+	"\adevices\x18\xdc\x01 \x03(\tR\adevices\"{\n" +
+	"\fAdmitDevices\x12$\n" +
+	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
+	"\adevices\x18\x03 \x03(\tR\adevices\x12\x17\n" +
+	"\atime_ms\x18\x04 \x01(\x03R\x06timeMs\"\xb6\x01\n" +
 	"\tFixGroups\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -21450,7 +21560,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 253)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 254)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -21626,88 +21736,89 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Reads)(nil),                     // 171: choir.v1.Reads
 	(*Prices)(nil),                    // 172: choir.v1.Prices
 	(*OpenRound)(nil),                 // 173: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 174: choir.v1.FixGroups
-	(*Share)(nil),                     // 175: choir.v1.Share
-	(*GroupTerms)(nil),                // 176: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 177: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 178: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 179: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 180: choir.v1.Accepted
-	(*CutRound)(nil),                  // 181: choir.v1.CutRound
-	(*Charge)(nil),                    // 182: choir.v1.Charge
-	(*CloseRound)(nil),                // 183: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 184: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 185: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 186: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 187: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 188: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 189: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 190: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 191: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 192: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 193: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 194: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 195: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 196: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 197: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 198: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 199: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 200: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 201: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 202: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 203: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 204: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 205: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 206: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 207: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 208: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 209: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 210: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 211: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 212: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 213: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 214: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 215: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 216: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 217: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 218: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 219: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 220: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 221: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 222: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 223: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 224: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 225: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 226: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 227: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 228: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 229: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 230: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 231: choir.v1.RunPlan
-	(*Review)(nil),                    // 232: choir.v1.Review
-	(*ModelReview)(nil),               // 233: choir.v1.ModelReview
-	(*Moments)(nil),                   // 234: choir.v1.Moments
-	(*ColumnReview)(nil),              // 235: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 236: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 237: choir.v1.OddNode
-	(*Condition)(nil),                 // 238: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 239: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 240: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 241: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 242: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 243: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 244: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 245: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 246: choir.v1.Overview
-	(*ModelOverview)(nil),             // 247: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 248: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 249: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 250: choir.v1.Concern
-	nil,                               // 251: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 252: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 253: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 254: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 255: choir.v1.CreateToken.LabelsEntry
+	(*AdmitDevices)(nil),              // 174: choir.v1.AdmitDevices
+	(*FixGroups)(nil),                 // 175: choir.v1.FixGroups
+	(*Share)(nil),                     // 176: choir.v1.Share
+	(*GroupTerms)(nil),                // 177: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 178: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 179: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 180: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 181: choir.v1.Accepted
+	(*CutRound)(nil),                  // 182: choir.v1.CutRound
+	(*Charge)(nil),                    // 183: choir.v1.Charge
+	(*CloseRound)(nil),                // 184: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 185: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 186: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 187: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 188: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 189: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 190: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 191: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 192: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 193: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 194: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 195: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 196: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 197: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 198: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 199: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 200: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 201: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 202: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 203: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 204: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 205: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 206: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 207: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 208: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 209: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 210: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 211: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 212: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 213: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 214: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 215: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 216: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 217: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 218: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 219: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 220: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 221: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 222: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 223: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 224: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 225: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 226: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 227: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 228: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 229: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 230: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 231: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 232: choir.v1.RunPlan
+	(*Review)(nil),                    // 233: choir.v1.Review
+	(*ModelReview)(nil),               // 234: choir.v1.ModelReview
+	(*Moments)(nil),                   // 235: choir.v1.Moments
+	(*ColumnReview)(nil),              // 236: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 237: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 238: choir.v1.OddNode
+	(*Condition)(nil),                 // 239: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 240: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 241: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 242: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 243: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 244: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 245: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 246: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 247: choir.v1.Overview
+	(*ModelOverview)(nil),             // 248: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 249: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 250: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 251: choir.v1.Concern
+	nil,                               // 252: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 253: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 254: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 255: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 256: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	53,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -21720,7 +21831,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	25,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	166, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	30,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	251, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	252, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	30,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	38,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	30,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -21728,11 +21839,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	32,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	33,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	35,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	238, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	239, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	30,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	34,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	236, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	237, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	36,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	36,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	36,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -21744,8 +21855,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	47,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	45,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	47,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	222, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	239, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	223, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	240, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
 	41,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	44,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	30,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
@@ -21755,8 +21866,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	29,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	28,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	30,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	230, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	230, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	231, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	231, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	30,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 48: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 49: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -21778,8 +21889,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	28,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	68,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	94,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	230, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	230, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	231, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	231, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	73,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
 	69,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	69,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
@@ -21798,11 +21909,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	2,   // 85: choir.v1.StepTime.step:type_name -> choir.v1.Step
 	78,  // 86: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
 	79,  // 87: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	252, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	253, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	86,  // 89: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	253, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	254, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	91,  // 91: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	254, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	255, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	95,  // 93: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	33,  // 94: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	93,  // 95: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -21812,10 +21923,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	36,  // 99: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
 	102, // 100: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	109, // 101: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	203, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	204, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	110, // 103: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	203, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	203, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	204, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	204, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	135, // 106: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	130, // 107: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	64,  // 108: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -21829,9 +21940,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	155, // 116: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	70,  // 117: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
 	136, // 118: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	231, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	232, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	237, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	232, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	233, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	238, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
 	53,  // 122: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
 	53,  // 123: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
 	132, // 124: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
@@ -21847,7 +21958,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	80,  // 134: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
 	2,   // 135: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
 	139, // 136: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	175, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	176, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
 	142, // 138: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
 	30,  // 139: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
 	47,  // 140: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
@@ -21858,7 +21969,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	154, // 145: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
 	153, // 146: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
 	151, // 147: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	241, // 148: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	242, // 148: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
 	39,  // 149: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
 	77,  // 150: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
 	36,  // 151: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
@@ -21874,236 +21985,238 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	169, // 161: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
 	170, // 162: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
 	173, // 163: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	179, // 164: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	181, // 165: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	182, // 166: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	183, // 167: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	185, // 168: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	186, // 169: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	187, // 170: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	201, // 171: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	188, // 172: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	189, // 173: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	193, // 174: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	194, // 175: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	195, // 176: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	196, // 177: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	198, // 178: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	202, // 179: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	204, // 180: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	206, // 181: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	213, // 182: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	207, // 183: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	208, // 184: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	180, // 164: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	182, // 165: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	183, // 166: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	184, // 167: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	186, // 168: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	187, // 169: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	188, // 170: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	202, // 171: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	189, // 172: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	190, // 173: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	194, // 174: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	195, // 175: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	196, // 176: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	197, // 177: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	199, // 178: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	203, // 179: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	205, // 180: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	207, // 181: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	214, // 182: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	208, // 183: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	209, // 184: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
 	164, // 185: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	209, // 186: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	210, // 187: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	211, // 188: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	212, // 189: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	210, // 186: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	211, // 187: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	212, // 188: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	213, // 189: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
 	17,  // 190: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	197, // 191: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	174, // 192: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	178, // 193: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	214, // 194: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	215, // 195: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	190, // 196: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	205, // 197: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	161, // 198: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	163, // 199: choir.v1.Command.act:type_name -> choir.v1.Act
-	161, // 200: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	76,  // 201: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	162, // 202: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	166, // 203: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	29,  // 204: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	255, // 205: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	53,  // 206: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	172, // 207: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	229, // 208: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	171, // 209: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	74,  // 210: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	30,  // 211: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 212: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	174, // 213: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	30,  // 214: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	176, // 215: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	175, // 216: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	30,  // 217: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	30,  // 218: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	180, // 219: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	30,  // 220: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	30,  // 221: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	30,  // 222: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	71,  // 223: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	184, // 224: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	177, // 225: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	232, // 226: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	30,  // 227: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	36,  // 228: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	30,  // 229: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	70,  // 230: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	71,  // 231: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	30,  // 232: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	229, // 233: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	231, // 234: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	199, // 235: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	200, // 236: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	36,  // 237: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	203, // 238: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	203, // 239: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	220, // 240: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	221, // 241: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	21,  // 242: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	225, // 243: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	222, // 244: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	230, // 245: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	230, // 246: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	233, // 247: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	235, // 248: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	234, // 249: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	234, // 250: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	236, // 251: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	242, // 252: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	243, // 253: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	240, // 254: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	244, // 255: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	247, // 256: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	250, // 257: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	75,  // 258: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	75,  // 259: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	248, // 260: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	249, // 261: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	73,  // 262: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	75,  // 263: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	75,  // 264: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	18,  // 265: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	20,  // 266: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	26,  // 267: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	21,  // 268: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	31,  // 269: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	56,  // 270: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	59,  // 271: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	63,  // 272: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	66,  // 273: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	49,  // 274: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	82,  // 275: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	84,  // 276: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	87,  // 277: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	89,  // 278: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	96,  // 279: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	98,  // 280: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	100, // 281: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	103, // 282: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	107, // 283: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	111, // 284: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	113, // 285: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	115, // 286: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	105, // 287: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	117, // 288: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	119, // 289: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	128, // 290: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	130, // 291: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	134, // 292: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	134, // 293: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	66,  // 294: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	63,  // 295: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	140, // 296: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	143, // 297: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	121, // 298: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	123, // 299: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	226, // 300: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	127, // 301: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	126, // 302: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	125, // 303: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	64,  // 304: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	144, // 305: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	146, // 306: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	216, // 307: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	218, // 308: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	223, // 309: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 310: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 311: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 312: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 313: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	191, // 314: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	227, // 315: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	23,  // 316: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	15,  // 317: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	42,  // 318: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	148, // 319: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	64,  // 320: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	63,  // 321: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	150, // 322: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	156, // 323: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	158, // 324: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	51,  // 325: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	245, // 326: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	19,  // 327: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	19,  // 328: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	27,  // 329: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	22,  // 330: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	40,  // 331: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	58,  // 332: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	60,  // 333: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	64,  // 334: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	67,  // 335: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	50,  // 336: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	83,  // 337: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	85,  // 338: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	88,  // 339: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	90,  // 340: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	97,  // 341: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	99,  // 342: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	101, // 343: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	104, // 344: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	108, // 345: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	112, // 346: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	114, // 347: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	116, // 348: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	106, // 349: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	118, // 350: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	120, // 351: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	129, // 352: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	131, // 353: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	135, // 354: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	135, // 355: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	67,  // 356: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	64,  // 357: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	141, // 358: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	64,  // 359: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	122, // 360: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	124, // 361: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	64,  // 362: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	67,  // 363: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	67,  // 364: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	131, // 365: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 366: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	145, // 367: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	147, // 368: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	217, // 369: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	219, // 370: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	224, // 371: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 372: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 373: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 374: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 375: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	192, // 376: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	228, // 377: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	24,  // 378: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	16,  // 379: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	43,  // 380: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	149, // 381: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	65,  // 382: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	64,  // 383: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	152, // 384: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	157, // 385: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	159, // 386: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	52,  // 387: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	246, // 388: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	327, // [327:389] is the sub-list for method output_type
-	265, // [265:327] is the sub-list for method input_type
-	265, // [265:265] is the sub-list for extension type_name
-	265, // [265:265] is the sub-list for extension extendee
-	0,   // [0:265] is the sub-list for field type_name
+	198, // 191: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	175, // 192: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	179, // 193: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	215, // 194: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	216, // 195: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	191, // 196: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	206, // 197: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	174, // 198: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	161, // 199: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	163, // 200: choir.v1.Command.act:type_name -> choir.v1.Act
+	161, // 201: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	76,  // 202: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	162, // 203: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	166, // 204: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	29,  // 205: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	256, // 206: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	53,  // 207: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	172, // 208: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	230, // 209: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	171, // 210: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	74,  // 211: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	30,  // 212: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 213: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	175, // 214: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	30,  // 215: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	30,  // 216: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	177, // 217: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	176, // 218: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	30,  // 219: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	30,  // 220: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	181, // 221: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	30,  // 222: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	30,  // 223: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	30,  // 224: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	71,  // 225: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	185, // 226: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	178, // 227: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	233, // 228: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	30,  // 229: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	36,  // 230: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	30,  // 231: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	70,  // 232: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	71,  // 233: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	30,  // 234: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	230, // 235: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	232, // 236: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	200, // 237: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	201, // 238: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	36,  // 239: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	204, // 240: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	204, // 241: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	221, // 242: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	222, // 243: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	21,  // 244: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	226, // 245: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	223, // 246: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	231, // 247: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	231, // 248: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	234, // 249: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	236, // 250: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	235, // 251: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	235, // 252: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	237, // 253: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	243, // 254: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	244, // 255: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	241, // 256: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	245, // 257: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	248, // 258: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	251, // 259: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	75,  // 260: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	75,  // 261: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	249, // 262: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	250, // 263: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	73,  // 264: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	75,  // 265: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	75,  // 266: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	18,  // 267: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	20,  // 268: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	26,  // 269: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	21,  // 270: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	31,  // 271: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	56,  // 272: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	59,  // 273: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	63,  // 274: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	66,  // 275: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	49,  // 276: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	82,  // 277: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	84,  // 278: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	87,  // 279: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	89,  // 280: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	96,  // 281: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	98,  // 282: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	100, // 283: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	103, // 284: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	107, // 285: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	111, // 286: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	113, // 287: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	115, // 288: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	105, // 289: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	117, // 290: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	119, // 291: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	128, // 292: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	130, // 293: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	134, // 294: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	134, // 295: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	66,  // 296: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	63,  // 297: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	140, // 298: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	143, // 299: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	121, // 300: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	123, // 301: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	227, // 302: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	127, // 303: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	126, // 304: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	125, // 305: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	64,  // 306: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	144, // 307: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	146, // 308: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	217, // 309: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	219, // 310: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	224, // 311: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 312: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 313: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 314: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 315: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	192, // 316: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	228, // 317: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	23,  // 318: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	15,  // 319: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	42,  // 320: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	148, // 321: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	64,  // 322: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	63,  // 323: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	150, // 324: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	156, // 325: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	158, // 326: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	51,  // 327: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	246, // 328: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	19,  // 329: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	19,  // 330: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	27,  // 331: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	22,  // 332: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	40,  // 333: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	58,  // 334: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	60,  // 335: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	64,  // 336: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	67,  // 337: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	50,  // 338: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	83,  // 339: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	85,  // 340: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	88,  // 341: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	90,  // 342: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	97,  // 343: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	99,  // 344: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	101, // 345: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	104, // 346: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	108, // 347: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	112, // 348: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	114, // 349: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	116, // 350: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	106, // 351: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	118, // 352: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	120, // 353: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	129, // 354: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	131, // 355: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	135, // 356: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	135, // 357: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	67,  // 358: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	64,  // 359: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	141, // 360: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	64,  // 361: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	122, // 362: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	124, // 363: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	64,  // 364: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	67,  // 365: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	67,  // 366: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	131, // 367: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 368: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	145, // 369: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	147, // 370: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	218, // 371: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	220, // 372: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	225, // 373: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 374: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 375: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 376: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 377: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	193, // 378: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	229, // 379: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	24,  // 380: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	16,  // 381: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	43,  // 382: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	149, // 383: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	65,  // 384: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	64,  // 385: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	152, // 386: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	157, // 387: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	159, // 388: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	52,  // 389: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	247, // 390: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	329, // [329:391] is the sub-list for method output_type
+	267, // [267:329] is the sub-list for method input_type
+	267, // [267:267] is the sub-list for extension type_name
+	267, // [267:267] is the sub-list for extension extendee
+	0,   // [0:267] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -22173,6 +22286,7 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_ConfirmOrders)(nil),
 		(*Command_WithdrawNode)(nil),
 		(*Command_MoveCoordinator)(nil),
+		(*Command_AdmitDevices)(nil),
 		(*Command_RecordWeights)(nil),
 	}
 	type x struct{}
@@ -22181,7 +22295,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   253,
+			NumMessages:   254,
 			NumExtensions: 0,
 			NumServices:   20,
 		},
