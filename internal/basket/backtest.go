@@ -53,7 +53,7 @@ func (r *Recommender) Backtest(b Later, all, onlyNew []string) (own, given Outco
 		bought.lines = append(bought.lines, line{item: item, bought: true})
 	}
 	l.settle()
-	r.signals.recent = &l.recent
+	r.signals.recent, r.signals.personal = &l.recent, l.isPersonal()
 	r.signals.setHistory(l.customers.Events[b.Customer], &l.calendar)
 	r.signals.forNextBasket(r.Local)
 	t := &target{has: make([]bool, l.Items.Len())}

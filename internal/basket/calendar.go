@@ -15,12 +15,15 @@ const (
 	// maxGap limits, in days, how much a period without any sales ages earlier purchases. Otherwise
 	// one mistyped date, or the first sale after a closure, would outweigh all other rows.
 	maxGap = 7
+	// maxPersonalGap replaces maxGap for a single customer, who buys nothing for months at a time.
+	maxPersonalGap = 180
 )
 
 // calendar measures the age of purchases. It depends only on the log's times, never on a clock.
 type calendar struct {
 	low, high float64         // the range of the times that are counters
 	ages      map[int]float64 // for each day with rows, the days until the newest row
+	personal  bool            // whether the log had a single customer
 }
 
 func newCalendar(customers map[float64][]line) calendar {
@@ -37,9 +40,12 @@ func newCalendar(customers map[float64][]line) calendar {
 			c.ages[c.day(b.time())] = 0
 		}
 	}
-	days := slices.Sorted(maps.Keys(c.ages))
+	days, gap := slices.Sorted(maps.Keys(c.ages)), maxGap
+	if len(customers) == 1 {
+		gap, c.personal = maxPersonalGap, true
+	}
 	for i := len(days) - 2; i >= 0; i-- {
-		c.ages[days[i]] = c.ages[days[i+1]] + float64(min(days[i+1]-days[i], maxGap))
+		c.ages[days[i]] = c.ages[days[i+1]] + float64(min(days[i+1]-days[i], gap))
 	}
 	return c
 }

@@ -138,7 +138,7 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 		}
 	}
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.time(), b.time()) })
-	r.signals.recent = recent
+	r.signals.recent, r.signals.personal = recent, l.isPersonal()
 	t, counted, credit := &target{has: make([]bool, l.Items.Len())}, 0, 0
 	for _, e := range events {
 		if baskets.has(e.customer, e.basket) {

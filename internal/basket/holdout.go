@@ -6,7 +6,7 @@ import (
 	"sort"
 )
 
-// A log holds out the newest tenth of its baskets, up to maxHeldOut.
+// A log holds out the newest tenth of its baskets, up to maxHeldOut. A personal log holds out one.
 const heldOutShare, maxHeldOut = 10, 1000
 
 // holdout selects the baskets after a time, and a share of those at that time.
@@ -18,7 +18,9 @@ func (h holdout) has(customer, time float64) bool {
 
 // reserves reports whether a customer's held-out baskets are kept for Recommender.TestUnseen. A
 // table with a test split reserves half of the customers, which costs no training baskets.
-func (l *Log) reserves(customer float64) bool { return l.testSplit && mix(uint64(customer))&1 == 1 }
+func (l *Log) reserves(customer float64) bool {
+	return l.testSplit && !l.isPersonal() && mix(uint64(customer))&1 == 1
+}
 
 // holdout returns the baskets to hold out. The oldest never are. Baskets with the same time stay
 // together, unless that would more than double their number, as with monthly dates.
@@ -31,6 +33,9 @@ func (l *Log) holdout() holdout {
 	}
 	slices.Sort(times)
 	n, wanted := len(times), min(len(times)/heldOutShare, maxHeldOut)
+	if l.isPersonal() && n > 1 {
+		wanted = 1
+	}
 	if wanted == 0 {
 		return holdout{time: math.Inf(1)}
 	}

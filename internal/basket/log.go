@@ -31,6 +31,10 @@ func NewLog(model *schemas.Schema) *Log {
 // Len returns the number of rows in the log.
 func (l *Log) Len() int { return l.customers.Len() }
 
+// isPersonal reports whether the log is one person's, as on a device. Such a log says nothing about
+// popularity, and has too few baskets to hold out a share of them.
+func (l *Log) isPersonal() bool { return len(l.customers.Events) == 1 }
+
 // Add adds a row of the schema s, which must describe a purchase log (see schemas.PurchaseHistory).
 // Items are matched by name, so s may list other items than the model's schema.
 func (l *Log) Add(s *schemas.Schema, row schemas.Row, use Use) {
@@ -75,7 +79,7 @@ func (l *Log) settle() {
 	if len(l.customers.Changed) == 0 {
 		return
 	}
-	stale, sameDays := maps.Keys(l.customers.Changed), true
+	stale, sameDays := maps.Keys(l.customers.Changed), l.calendar.personal == l.isPersonal()
 	for customer := range stale {
 		formBaskets(l.customers.Events[customer])
 		for b := range basketsIn(l.customers.Events[customer]) {

@@ -61,7 +61,7 @@ func (l *Log) Knows(customer float64) bool { return len(l.customers.Events[custo
 func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
 	r.Log.settle()
 	s, w, local := &r.signals, r.weights, r.Local && !q.SharedOnly
-	s.recent = &r.Log.recent
+	s.recent, s.personal = &r.Log.recent, r.Log.isPersonal()
 	s.setHistory(r.Log.customers.Events[q.Customer], &r.Log.calendar)
 	if len(q.With) > 0 {
 		w = Weights{Related: 1 - PopularShare, Local: PopularShare / 2, Shared: PopularShare / 2}

@@ -28,6 +28,9 @@ type signals struct {
 	model  Model
 	items  *Items
 	recent *popularity
+	// personal is true if `recent` holds only the customer's own purchases. The federated popularity
+	// then takes its place.
+	personal bool
 	// customerScale converts model.customers to shares.
 	customerScale float64
 
@@ -83,7 +86,8 @@ func normalise(scores []float32, items []int32) {
 // forNextBasket derives the other signals from the history. Seasons end and items are delisted, so
 // both follow each item's recent demand. That includes the node's own sales if `local` is true.
 func (s *signals) forNextBasket(local bool) {
-	w, floor := Weights{Local: .7, Shared: .3}.allowing(local), 1/float64(s.items.released)
+	w := Weights{Local: .7, Shared: .3}.allowing(local && !s.personal)
+	floor := 1 / float64(s.items.released)
 	recent := float64(w.Local) * inverse(s.recent.total)
 	demand := func(item int32) float64 {
 		return floor + recent*s.recent.weights[item] + float64(w.Shared*s.model.share(item))
@@ -134,6 +138,7 @@ func (w Weights) withOwn(others, own, bought float32) float32 {
 // mix computes the scores of all items. An item that the model lacks is eligible only if `local` is
 // true and the node has sold it.
 func (s *signals) mix(w Weights, local bool) {
+	w = w.allowing(!s.personal)
 	related, recent := w.Related*s.relatedScale, float64(w.Local)*inverse(s.recent.total)
 	n := s.model.ids()
 	scores, votes, sold := s.scores[:n], s.related[:n], s.recent.weights[:n]
