@@ -53,8 +53,12 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 	}
 	row.Release, row.Reason = s.Result(j)
 	if r := j.Active(); r != nil {
+		goal := r.Goal
+		if goal == jobspec.AllDevices {
+			goal = r.Invited
+		}
 		row.Doing = fmt.Sprintf("%s round %d, %d of %d updates accepted", formatKind(r.Kind), r.Number,
-			r.Count, r.Goal)
+			r.Count, goal)
 		if r.Attempt > 1 {
 			row.Doing += fmt.Sprintf(", attempt %d", r.Attempt)
 		}

@@ -269,6 +269,9 @@ func summarizeRecord(rec audit.Record) string {
 		return fmt.Sprintf("%s, %s round %d: %s invited", rec.Job,
 			formatKind(choirv1.RoundKind(rec.RoundKind)),
 			rec.Round, plural(len(rec.Cohort), "node", "nodes"))
+	case *audit.Admitted:
+		return fmt.Sprintf("%s, round %d: %s", rec.Job, rec.Round,
+			plural(len(rec.Devices), "device", "devices"))
 	case *audit.RootRotated:
 		summary := fmt.Sprintf("to %.16s…, for %s",
 			seal.Fingerprint(rec.Root), plural(len(rec.Coordinators), "coordinator", "coordinators"))

@@ -186,6 +186,12 @@ func (r *builder) readJob(record audit.Record) {
 		}
 	case *audit.RoundOpened:
 		r.openRound(r.job(x.Job), x)
+	case *audit.Admitted:
+		j := r.job(x.Job)
+		for _, name := range x.Devices {
+			j.lastRound.Invited = insertSorted(j.lastRound.Invited, name)
+		}
+		r.noteInvited(j, x.Devices)
 	case *audit.BatchAccepted:
 		j := r.job(x.Job)
 		for _, u := range x.Accepted {
@@ -238,8 +244,13 @@ func (r *builder) openRound(j *Job, x *audit.RoundOpened) {
 		j.unmasked = j.unmasked || j.Masks == nil
 		j.unapproved = j.unapproved || len(j.ApprovedBy) == 0
 	}
+	r.noteInvited(j, x.Cohort)
+}
+
+// noteInvited records what the job's last round costs the given nodes.
+func (r *builder) noteInvited(j *Job, nodes []string) {
 	account, byRounds := r.ledger.Accounts[j.Name], map[int64]float64{}
-	for _, node := range x.Cohort {
+	for _, node := range nodes {
 		invited := r.node(node)
 		if j.isQuery() {
 			continue

@@ -69,6 +69,8 @@ func (r *JobTerms) CheckUpdate(next *JobTerms) error {
 		return fmt.Errorf("the model cannot change from %s to %s%s", was.Model, now.Model, newJob)
 	case now.Table != was.Table:
 		return fmt.Errorf("the table cannot change from %s to %s%s", was.Table, now.Table, newJob)
+	case now.Devices != was.Devices:
+		return errors.New("the population cannot change" + newJob)
 	case now.Label != was.Label:
 		return fmt.Errorf("the label cannot change from %s to %s%s", was.Label, now.Label, newJob)
 	}

@@ -1,11 +1,17 @@
 package federation
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"choir.example/coordinator/state"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 const plainUpdates = "privacy: {updates: plain}\nstudent: {name: none}\n"
@@ -32,5 +38,114 @@ func TestRoundsReachTheirGoalFromPassingDevices(t *testing.T) {
 			t.Errorf("%d rounds closed, the last: %+v", len(closed), closed[len(closed)-1])
 		}
 		f.recount()
+	})
+}
+
+func (f *deviceFleet) control(name, action string) {
+	_, err := f.Operator().ControlJob(f.t.Context(), &choirv1.ControlJobRequest{Name: name, Action: action})
+	f.must(err)
+}
+
+// stalledAlert returns the text of the alert about a stalled job, or "".
+func (f *deviceFleet) stalledAlert() string {
+	o, err := choirv1.NewMonitoringClient(&failoverConn{f.Federation}).GetOverview(f.t.Context(),
+		&choirv1.OverviewRequest{})
+	f.must(err)
+	for _, c := range o.Concerns {
+		if c.Kind == overview.Stalled {
+			return c.Text
+		}
+	}
+	return ""
+}
+
+func TestReleaseWaitsForValidationRows(t *testing.T) {
+	tier.Long.Require(t)
+	withDevices(t, 1, visits(t), func(f *deviceFleet) {
+		f.installVisitors(4)
+		f.install(datasets.Parts{Train: noisyRows(f.rng, 5, false)})
+		f.submitFile("visits", plainUpdates+"rounds: 1\ngoal: 3\nminimum_validation_rows: 13\nduration: 5m")
+		f.visit(f.phones, 3, time.Hour, func() bool { return f.stalledAlert() != "" })
+		if text := f.stalledAlert(); !strings.Contains(text, "12 of 13 validation rows") {
+			t.Errorf("the alert is %q", text)
+		}
+		f.installVisitors(1)
+		f.visit(f.phones, 3, time.Hour, f.finished("visits"))
+	})
+}
+
+func TestPauseKeepsAndStopEndsAnOpenRound(t *testing.T) {
+	tier.Long.Require(t)
+	withDevices(t, 1, visits(t), func(f *deviceFleet) {
+		f.installVisitors(3)
+		f.submitFile("visits", plainUpdates+"rounds: 1\ngoal: 4\nmax_attempts: 1\nminimum_validation_rows: 1")
+		expect := func(state string, accepted uint32) {
+			time.Sleep(10 * time.Second)
+			if job := f.job("visits"); job.State != state || job.Rounds[0].Accepted != accepted {
+				t.Fatalf("expected %s with %d updates: %v", state, accepted, job)
+			}
+		}
+		f.connect(f.phones[0])
+		expect("running", 1)
+		f.control("visits", "pause")
+		f.connect(f.phones[1])
+		expect("paused", 1)
+		f.control("visits", "resume")
+		expect("running", 2)
+		f.control("visits", "stop")
+		expect("stopped", 2)
+		f.control("visits", "continue")
+		f.installVisitors(1)
+		f.visit(f.phones, 4, time.Hour, f.finished("visits"))
+	})
+}
+
+func TestRoundBelowItsGoalEndsAfterItsDuration(t *testing.T) {
+	tier.Long.Require(t)
+	withDevices(t, 1, visits(t), func(f *deviceFleet) {
+		f.installVisitors(3)
+		began := time.Now()
+		f.submitFile("visits", "privacy: {updates: plain}\npublish: none\nrounds: 1\nminimum_cohort: 3\n"+
+			"duration: 4m\nwait: 1s")
+		f.visit(f.phones, 1, time.Hour, f.finished("visits"))
+		if took := time.Since(began); took < 8*time.Minute {
+			t.Errorf("two rounds gave up their goal within %v", took)
+		}
+	})
+}
+
+// Without turns, the two devices that are online would train every round.
+func TestDevicesTakeTurns(t *testing.T) {
+	tier.Long.Require(t)
+	withDevices(t, 1, visits(t), func(f *deviceFleet) {
+		f.installVisitors(16)
+		f.submitFile("visits", "privacy: {updates: plain}\npublish: none\nrounds: 2\ngoal: 2")
+		f.connect(f.phones[0])
+		f.connect(f.phones[1])
+		time.Sleep(5 * time.Minute)
+		if closed := logged[*audit.RoundClosed](f); len(closed) != 2 {
+			t.Errorf("%d rounds closed; expected statistics and one training round", len(closed))
+		}
+		f.until("the rest ends", 6*time.Minute, f.finished("visits"))
+	})
+}
+
+func TestRecurringDeviceJobReleasesWithOtherDevices(t *testing.T) {
+	tier.Long.Require(t)
+	withDevices(t, 1, visits(t), func(f *deviceFleet) {
+		f.installVisitors(24)
+		f.submitFile("visits", plainUpdates+"rounds: 2\ngoal: 4\nminimum_validation_rows: 20\nevery: 5m")
+		for phones := range slices.Chunk(f.phones, 8) {
+			resting := func() bool { return f.job("visits").State == state.JobResting }
+			f.until("a run starts", time.Hour, func() bool { return !resting() })
+			f.visit(phones, 4, time.Hour, resting)
+			f.disconnectAll()
+			if text := f.stalledAlert(); text != "" {
+				t.Error(text)
+			}
+		}
+		if n := len(logged[*audit.Released](f)); n < 2 {
+			t.Errorf("three runs made %d releases: %s", n, f.job("visits").Reason)
+		}
 	})
 }

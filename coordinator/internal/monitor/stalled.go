@@ -35,6 +35,10 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 			fix: "run choir job regroup " + j.Name + ", which first explains what regrouping would reveal"}
 	case o.Update != "":
 		return &stall{text: o.Update, fix: "resolve the issue that blocks the job's update"}
+	case o.Devices != "" && j.Wakes == 0:
+		return &stall{text: o.Devices, fix: "enrol more devices with choir token create --role device; " +
+			"or run choir job stop " + j.Name + ", and submit a job with a lower minimum_cohort or " +
+			"minimum_validation_rows"}
 	case o.NoSet != "":
 		return &stall{text: "cannot publish a release: " + o.NoSet, fix: rounds.FixForNoSet}
 	case a.State.WhySetsUnfit(j) != "":

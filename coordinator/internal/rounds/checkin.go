@@ -93,11 +93,11 @@ func (c checkIn) isComplete(s *state.State, r *state.Round, open, idle time.Dura
 	goal := c.declared.DeviceGoal(c.spec, r.Kind, r.Number)
 	wait := time.Duration(c.spec.WaitMs) * time.Millisecond
 	switch {
-	case r.Count < c.spec.MinimumCohort || missingRows(c.spec, r) > 0:
+	case !hasMinimum(c.spec, r):
 		return false
 	case r.Count >= goal || open >= time.Duration(c.spec.DurationMs)*time.Millisecond:
 		return true
-	// Only a goal for training is binding. Some devices have nothing to add to the other rounds.
+	// The job's own goal is binding, except for an evaluation, to which many devices add nothing.
 	case goal < jobspec.AllDevices && r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE &&
 		c.spec.Goal > 0:
 		return false
@@ -105,6 +105,11 @@ func (c checkIn) isComplete(s *state.State, r *state.Round, open, idle time.Dura
 		wait = min(wait, newcomerWait)
 	}
 	return idle >= wait && len(c.working) == 0
+}
+
+// hasMinimum reports whether an unmasked round may end.
+func hasMinimum(spec *choirv1.JobSpec, r *state.Round) bool {
+	return r.Count >= spec.MinimumCohort && missingRows(spec, r) == 0
 }
 
 // missingRows returns how many more validation rows an unmasked round needs. The weight of an

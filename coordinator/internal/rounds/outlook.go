@@ -63,10 +63,16 @@ type Outlook struct {
 	// NoSet explains why a masked job's nodes cannot form their first fixed set. It is empty if
 	// they can.
 	NoSet string
+	// Devices explains why a device job has too few devices. It is empty if waiting is likely to help.
+	Devices string
 }
 
 // Outlook returns the Outlook of a running job. It fetches the nodes' status from all coordinators.
 func (rs *Rounds) Outlook(ctx context.Context, s *state.State, j *state.Job) Outlook {
+	if j.Declared().Devices { // no device is expected, so none is missing or excluded
+		return Outlook{NextRun: rs.NextRun(ctx, s, j), Update: rs.WhyHeldByUpdate(ctx, s, j),
+			Devices: rs.whyTooFewDevices(ctx, s, j)}
+	}
 	spec, today := j.MustSpec(), rs.Today(s)
 	all := rs.Survey(ctx, s, j, SeenWindow(spec))
 	o := Outlook{NextRun: rs.NextRun(ctx, s, j), Excluded: rs.excluded(ctx, s, j, all),

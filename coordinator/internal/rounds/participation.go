@@ -111,6 +111,9 @@ func (t *Participation) close(s *state.State, key attempt.ID) {
 		// not count the round.
 		return
 	}
+	if j.Declared().Devices {
+		return // no shop could have participated
+	}
 	spec := j.MustSpec()
 	if t.closed[formatWhere(spec)] == nil {
 		t.closed[formatWhere(spec)] = &closedRounds{spec: &choirv1.JobSpec{Where: spec.Where},

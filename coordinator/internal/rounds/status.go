@@ -18,6 +18,10 @@ import (
 func (rs *Rounds) Describe(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
+	if r := admittingRound(j); r != nil {
+		out.Reason, out.Cause = reasonpb.Encode(rs.whyAwaitsCheckIns(ctx, s, j, r))
+		return
+	}
 	r := j.Current()
 	if r == nil || r.Masks == nil {
 		if r != nil && r.Phase == state.PhaseOpen {

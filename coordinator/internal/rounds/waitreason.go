@@ -203,6 +203,9 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	if !more || spent != "" && spec.EveryMs == 0 || s.AwaitsApproval(j) || s.LacksMasks(j) != "" {
 		return ApprovalReason(s, j, dp.Day(s.Day).Start())
 	}
+	if j.Declared().ChecksIn() {
+		return nil // the round opens at once, and then waits
+	}
 	if why := s.WhySetsUnfit(j); why != "" {
 		return reasons.Plain("cannot open a round: " + why + "; see choir job regroup " + j.Name)
 	}

@@ -49,6 +49,11 @@ func (j Job) checkPopulation(spec *choirv1.JobSpec, p mechanism.Privacy) error {
 		return setting.Errorf("budget_rounds", unsupported, "devices take turns")
 	case spec.CanaryPercent > 0:
 		return setting.Errorf("canary", unsupported, "devices report no live metrics")
+	case spec.Goal == 0 && j.Declared.Family.Has(capability.Gradients):
+		return setting.Errorf("goal", " is 0, but a network cannot wait for all devices; remove it")
+	case len(Encoders(spec)) > 0:
+		return setting.Errorf("population", " is devices, but the vectors of a text encoder would "+
+			"reveal one person's texts; remove encoder from the schema")
 	case j.Declared.Family.Has(capability.Trainer):
 		return setting.Errorf("population", " is devices, but devices run no external trainer; use a "+
 			"built-in or imported model")

@@ -159,14 +159,18 @@ func (t *Terms) participants() string {
 
 // selection describes which nodes the job's conditions select.
 func (t *Terms) selection() string {
+	population := ""
+	if t.Devices {
+		population = "devices, each with one person's rows: "
+	}
 	if len(t.Where) == 0 {
-		return "all"
+		return population + "all"
 	}
 	var all []string
 	for _, c := range t.Where {
 		all = append(all, c.Label+" is "+join(c.Values, " or "))
 	}
-	return "those whose " + strings.Join(all, " and whose ")
+	return population + "those whose " + strings.Join(all, " and whose ")
 }
 
 func (t *Terms) nodes() string {

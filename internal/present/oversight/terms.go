@@ -37,6 +37,7 @@ type Terms struct {
 	Encoders []audit.Encoder `json:"encoders,omitempty"`
 
 	Where         []audit.Condition `json:"where,omitempty"`
+	Devices       bool              `json:"devices,omitempty"`
 	Goal          uint32            `json:"goal,omitempty"`
 	MinimumCohort uint32            `json:"minimum_cohort"`
 
@@ -153,7 +154,7 @@ func (t *Terms) setFromRecord(r *audit.JobTerms) {
 	t.Where, t.Goal, t.MinimumCohort = s.Where, s.Goal, r.MinimumCohort
 	t.Rounds, t.EverySeconds, t.EveryRounds = r.Rounds, s.EveryMS/1000, s.EveryRounds
 	t.HideAmong, t.Colluders, t.Renews = r.Masks.HideAmong, r.Masks.Colluders, s.Renews
-	t.Shareable = s.Shareable
+	t.Shareable, t.Devices = s.Shareable, s.Devices
 	p, err := r.Mechanism()
 	if err != nil || !p.Protects() {
 		return

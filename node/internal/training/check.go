@@ -31,6 +31,9 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := w.checkPopulation(s); err != nil {
+		return s, err
+	}
 	if s.Query != nil {
 		return s, w.checkQuery(t, s)
 	}

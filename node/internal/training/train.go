@@ -248,6 +248,9 @@ func (w *Trainer) evaluate(
 		u.Evaluations = append(u.Evaluations, e)
 		u.Weight = min(max(e.Examples, 1), t.Job.WeightCap)
 	}
+	if err := checkEvaluated(s, u); err != nil {
+		return nil, err
+	}
 	if len(t.Reviewed) == 0 {
 		return u, nil
 	}

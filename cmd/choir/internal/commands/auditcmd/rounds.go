@@ -74,6 +74,8 @@ func collectAttempts(records []audit.Record, job string) []*roundAttempt {
 					out[len(out)-1].Masking = &m.Attempt
 				}
 			}
+		case *audit.Admitted:
+			find(r.Job, r.Round, r.Attempt).Cohort += len(r.Devices)
 		case *audit.RoundCut:
 			a := find(r.Job, r.Round, r.Attempt)
 			a.State, a.Accepted, a.Weight = "cut", r.Count, r.Weight
