@@ -113,6 +113,7 @@ var examples = []example{
 		"01 46 016a 07 02 02 06 04 01 <aa> 01 01 0177"},
 	{&JobUpdated{JobTerms{Job: "j", Spec: dig(0xaa)}}, "01 48 016a <aa>" + strings.Repeat("00", 8)},
 	{&UpdateSettled{"j", false, dig(0xaa), true}, "01 49 016a 00 <aa> 01"},
+	{&Admitted{"j", 1, 2, 2, []string{"d"}}, "01 50 016a 01 02 02 01 0164"},
 	{&SchemaExtended{"j", dig(0xaa), []AddedValues{{"n", "c", []string{"v"}}}},
 		"01 4a 016a <aa> 01 016e 0163 01 0176"},
 	{&Succeeded{Succession{"n", "o", "b"}, 64, dig(0xaa), []byte{9}},
