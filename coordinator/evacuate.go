@@ -119,7 +119,8 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 		}
 	}
 	for _, j := range s.Jobs {
-		add(j.Model, j.Statistics, j.Strategy, j.Best.Model, j.Shadow.Blob)
+		add(j.Model, j.Statistics, j.Strategy, j.Best.Model, j.Shadow.Blob, j.Subtotal.Sum)
+		add(j.Subtotal.Candidates...)
 		for _, spec := range j.Specs() {
 			// Keep the schema even after the job has ended, because an operator may continue the
 			// job later.

@@ -46,6 +46,8 @@ type Masks struct {
 	// The `Skipped` field is true if the round is void because the federation was restored from a
 	// backup. Before the restore, nodes had already unmasked a round with the same number.
 	Void, Skipped bool `json:",omitempty"`
+	// Partial is true if the attempt closed without a result; see Job.Subtotal.
+	Partial bool `json:",omitempty"`
 	// Wrapped is true if the round is void because a group's sum overflowed its modulus.
 	Wrapped bool `json:",omitempty"`
 	// Time is the leader's clock when the round opened, in Unix milliseconds.

@@ -143,6 +143,9 @@ type Job struct {
 	// forms new sets, it tries to keep the members of each former set together.
 	Former [][]string `json:",omitempty"`
 
+	// Subtotal adds up the attempts at a statistics or evaluation round of a masked device job.
+	Subtotal subtotal `json:",omitzero"`
+
 	// Voided is the number of the latest round that was void, or was abandoned when its run failed.
 	// Such a round must not be attempted again.
 	Voided uint64 `json:",omitempty"`
@@ -257,10 +260,10 @@ func (j *Job) Find(number uint64, attempt uint32) *Round {
 	return nil
 }
 
-// Closed returns the closed attempt at a round, or nil if there is none.
+// Closed returns the attempt that completed a round, or nil if there is none.
 func (j *Job) Closed(number uint64) *Round {
 	for _, r := range slices.Backward(j.Rounds) {
-		if r.Number == number && r.Phase == PhaseClosed {
+		if r.Number == number && r.Phase == PhaseClosed && !r.isPartial() {
 			return r
 		}
 	}

@@ -162,7 +162,8 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	u.Interrupts = j.Update != nil && j.Update.Interrupts
 	if protocol.SwitchToMasking.In(t.Speaks()) && !was.Masks.Meets(terms.Masks) {
 		u.Interrupts = true
-		u.NeedsRegrouping = !j.Declared().Guarded() && len(t.Tables[j.Table].Plain) > 0
+		u.NeedsRegrouping = !j.Declared().Guarded() && !j.Declared().Devices &&
+			len(t.Tables[j.Table].Plain) > 0
 	}
 	j.Update = u
 	t.record(&audit.JobUpdated{Terms: *terms})
@@ -309,7 +310,7 @@ func (j *Job) runHasClosedRound() bool {
 // lastClosed returns the job's last closed round, or nil if it has none.
 func (j *Job) lastClosed() *Round {
 	for _, r := range slices.Backward(j.Rounds) {
-		if r.Phase == PhaseClosed {
+		if r.Phase == PhaseClosed && !r.isPartial() {
 			return r
 		}
 	}

@@ -31,8 +31,8 @@ func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
 	if !d.Masks.On {
 		return nil
 	}
-	return &Masks{Step: choirv1.Step_STEP_KEYS, Repeats: d.Repeats(c.Kind, c.Key.Round),
-		Time: c.TimeMs, Grouping: j.Grouping,
+	repeats := d.Repeats(c.Kind, c.Key.Round) && !d.UsesRowsOnce(c.Kind)
+	return &Masks{Step: choirv1.Step_STEP_KEYS, Repeats: repeats, Time: c.TimeMs, Grouping: j.Grouping,
 		Whole: j.Grouping > 0 && d.WholeGroups(c.Kind, c.Key.Round)}
 }
 

@@ -47,7 +47,7 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 		// An abandoned round is normally attempted again. The exception is an evaluation round of a
 		// job that has since been given more training rounds. Those training rounds must run first.
 		again := last.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || last.Number > spec.Rounds
-		if last.Phase == PhaseAbandoned && again && !j.isRoundConsumed(last) {
+		if last.lacksResult() && again && !j.isRoundConsumed(last) {
 			number, attempt = last.Number, max(last.Attempt, j.Past)+1
 		}
 	}
@@ -118,6 +118,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return err
 	}
 	if r.Model, r.Candidates, err = t.roundModels(c); err != nil {
+		return err
+	}
+	if err := j.resumeSubtotal(r); err != nil {
 		return err
 	}
 	if err := j.openReview(spec, r, c); err != nil {

@@ -304,6 +304,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.Backtest.from":               protocol.BaselineMetrics,
 
 	"choir.v1.JobSpec.minimum_validation_rows": protocol.Devices,
+	"choir.v1.CloseRound.subtotal":             protocol.Devices,
+	"choir.v1.CloseRound.subtotal_rows":        protocol.Devices,
 	"choir.v1.OpenRound.devices":               protocol.Devices,
 	"choir.v1.Command.admit_devices":           protocol.Devices,
 	"choir.v1.AdmitDevices.key":                protocol.Devices,

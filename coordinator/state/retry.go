@@ -177,9 +177,9 @@ func (j *Job) dropFailedRun(spec *choirv1.JobSpec) {
 	j.restartFrom(j.Model)
 	switch last := j.Current(); {
 	case last == nil:
-	case last.Phase == PhaseAbandoned && last.Number == 0:
+	case last.lacksResult() && last.Number == 0:
 		j.Forgiven = last.Attempt
-	case last.Phase == PhaseAbandoned:
+	case last.lacksResult():
 		spec.Rounds, j.Voided = last.Number, last.Number
 	default:
 		spec.Rounds = last.Number

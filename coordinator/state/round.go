@@ -149,8 +149,11 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		return err
 	}
 	r.Phase, r.Ended, j.Forgiven = PhaseClosed, t.index, 0
-	wantModel := r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE && !j.IsQuery()
-	wantStatistics := r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS
+	if err := t.addSum(j, spec, r, c); err != nil {
+		return err
+	}
+	wantModel := r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE && !j.IsQuery() && !r.isPartial()
+	wantStatistics := r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS && !r.isPartial()
 	if r.Next.IsZero() == wantModel || statistics.IsZero() == wantStatistics {
 		return fmt.Errorf("%w: a %v round cannot close with model %v and statistics %v; a result is "+
 			"missing or does not belong to this kind of round",
@@ -239,6 +242,7 @@ func (t *transition) evaluations(
 			ErrFormat, len(sums), want)
 	}
 	labelTask, out := j.task(), make([]Evaluation, len(sums))
+	updates := r.Count + j.Subtotal.Updates
 	for i, s := range sums {
 		evaluated := s.Examples != 0 || len(s.Reported) > 0
 		err := j.Declared().Check(capability.Setting("examples", evaluated, capability.Evaluations))
@@ -246,7 +250,7 @@ func (t *transition) evaluations(
 			return nil, fmt.Errorf("%w: the job's privacy protection does not allow evaluations by nodes",
 				ErrFormat)
 		}
-		if out[i], err = t.readEvaluation(labelTask, s, r.Count, spec.MinimumCohort); err != nil {
+		if out[i], err = t.readEvaluation(labelTask, s, updates, spec.MinimumCohort); err != nil {
 			return nil, err
 		}
 	}
@@ -272,7 +276,7 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.Phase != PhaseCharged {
 		t.editNodes(r.Cohort, func(n *Node) { n.Reserved-- })
 	}
-	used := c.Skip || r.Masks != nil && r.Phase == PhaseCharged
+	used := c.Skip || r.Masks != nil && r.Phase == PhaseCharged && !j.Declared().UsesRowsOnce(r.Kind)
 	r.Phase, r.Reason, r.Ended = PhaseAbandoned, c.Reason, t.index
 	t.record(&audit.RoundAbandoned{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Reason: c.Reason})
 	if used {
@@ -291,8 +295,8 @@ func (t *transition) countAttempt(
 ) {
 	// An attempt does not count toward max_attempts in these cases:
 	//
-	//   - Members of fixed groups or parties were missing, or nodes were still preparing the text
-	//     encoder (c.Waits).
+	//   - Devices, parties or members of fixed groups were missing, or nodes were still preparing
+	//     the text encoder (c.Waits).
 	//   - An invited node had spent its privacy budget (c.Spent).
 	//
 	// The second case exempts at most as many attempts as there are nodes, because an honest node

@@ -61,9 +61,9 @@ func (s *State) PlainReporters(j *Job) map[string]bool {
 }
 
 // notePlainReports records that the given nodes have sent unprotected values about the job's table.
-// It does nothing if the job is masked or private.
+// It does nothing if the job is masked or private, or for devices, which form no sets.
 func (t *transition) notePlainReports(j *Job, nodes []string) {
-	if j.Table == "" || j.Declared().Guarded() {
+	if j.Table == "" || j.Declared().Guarded() || j.Declared().Devices {
 		return
 	}
 	table := t.Tables[j.Table]

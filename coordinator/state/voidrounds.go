@@ -24,6 +24,9 @@ func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	awaitsParties := j.MustSpec().Parties > 0 && j.lastClosed() == nil
 	switch charged := r.Phase == PhaseCharged; {
+	case c.Skip && j.Declared().UsesRowsOnce(r.Kind):
+		return fmt.Errorf("%w: a round that uses each row once is never void", ErrFormat)
+	case c.Waits && !c.Skip && !c.Wrapped && j.Declared().MasksDevices(): // they may leave at any step
 	case c.Waits && (charged || c.Skip || !awaitsParties && !j.Declared().Devices &&
 		len(j.WholeIn(r.Kind, r.Number))+len(jobspec.Encoders(j.MustSpec())) == 0):
 		return fmt.Errorf("%w: the waits flag is allowed only for a job with fixed sets or encoders, "+
@@ -74,10 +77,11 @@ func (t *transition) consumeRound(
 	// Void rounds count toward max_attempts, with these exceptions:
 	//
 	//   - The round was lost in a restore from backup.
+	//   - Devices went offline (c.Waits).
 	//   - The attempt was already exempt (see Job.Forgiven).
 	//   - The round used an adaptive quantisation grid (r.Steps), so its sum may have overflowed.
 	//     The next round runs without that grid and cannot overflow.
-	if !c.Skip && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
+	if !c.Skip && !c.Waits && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
 		j.Voids++
 	}
 	j.Voided, j.Forgiven, j.Steps = r.Number, 0, nil

@@ -3,6 +3,7 @@ package job
 import (
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 )
 
@@ -41,5 +42,6 @@ func (d *Description) needsSequenceModel() bool {
 		d.Robust.Rule != "" || d.Compression.Bits != 0 || d.StopEarly.Patience > 0 ||
 		d.Release == ReleaseBest
 	variants := d.Prune > 0 || !isUnspecified(d.Student) && d.Student.Name != jobspec.NoStudent
-	return named || gradients || variants || d.Validation != "" || d.Public != ""
+	masked := d.ForDevices() && mechanism.MasksOf(d.Privacy).On
+	return named || gradients || variants || masked || d.Validation != "" || d.Public != ""
 }

@@ -27,6 +27,7 @@ const (
 	TooFewExamples   Code = "TOO_FEW_EXAMPLES"
 	RoundRowsTooLow  Code = "ROUND_ROWS_TOO_LOW"
 	TooFewOwners     Code = "TOO_FEW_OWNERS"
+	NoUnusedRows     Code = "NO_UNUSED_ROWS"
 	HashedRows       Code = "HASHED_ROWS"
 	UnstableSplit    Code = "UNSTABLE_SPLIT"
 	NoKey            Code = "NO_KEY"

@@ -27,6 +27,7 @@ var texts = map[Code]string{
 	NoExamples:      "the node has no training examples",
 	TooFewExamples:  "the node has fewer than %s training examples",
 	RoundRowsTooLow: "the node trains on fewer than %s examples per round",
+	NoUnusedRows:    "the device has no unused rows for this kind of masked sum",
 	TooFewOwners: "the node has fewer than %s customers or rows, the minimum for a job with " +
 		"an encoder",
 	UnstableSplit: "one of the node's imports cannot be used in a private job",

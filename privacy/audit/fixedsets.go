@@ -49,6 +49,8 @@ func (j *jobHistory) enterSets(r *GroupsFixed) error {
 	m := a.masks
 	m.inSets, m.whole = r.InSets, r.Whole || j.terms.FixedGroups
 	switch {
+	case j.terms.forDevices() && (m.inSets || m.whole):
+		return errors.New("devices cannot form fixed sets")
 	case j.inSets && !r.InSets:
 		return errors.New("the job uses fixed sets, but the round does not")
 	case r.InSets && !r.Whole && (a.RoundKind != roundTraining || j.terms.FixedGroups):

@@ -121,6 +121,7 @@ var kinds = [...]recordKind{
 	KindSchemaExtended: kindOf("schema extended", (*history).extendSchema),
 
 	KindAdmitted: kindOf("devices admitted", (*history).admit),
+	KindSumAdded: kindOf("sum added", (*history).addSum),
 
 	KindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
 }

@@ -91,6 +91,9 @@ type jobModel struct {
 
 // lineageReader holds the temporary state that LineageOf needs while reading a log.
 type lineageReader struct {
+	// added holds the devices in each job's latest total over several attempts; see SumAdded.
+	added map[string][]string
+
 	*Lineage
 	day dp.Day
 	// origins holds the first release or round with a given set of weights, keyed by the digest of
@@ -150,6 +153,12 @@ func (l *lineageReader) read(record Record) {
 			_, leftOut := slices.BinarySearch(r.LeftOut, node)
 			return leftOut
 		})
+	case *SumAdded:
+		a := l.open[r.Job]
+		if r.Earlier > 0 {
+			a.nodes = slices.Compact(slices.Sorted(slices.Values(append(a.nodes, l.added[r.Job]...))))
+		}
+		set(&l.added, r.Job, a.nodes)
 	case *RoundClosed:
 		if r.Model != [32]byte{} {
 			l.close(r.Model, l.open[r.Job])

@@ -95,6 +95,8 @@ type jobHistory struct {
 	// if a person has requested new fixed sets. The existing sets are then discarded when the next
 	// round opens.
 	inSets, regroups bool
+
+	partial *attemptHistory // last attempt that closed without a result; see SumAdded
 }
 
 // phase is the stage that an attempt has reached.
@@ -121,6 +123,7 @@ type attemptHistory struct {
 	count   int // number of updates accepted so far; `weight` is the sum of their weights
 	weight  int64
 	masks   *maskedAttempt
+	added   *SumAdded
 	void    bool
 	stepped bool              // true once the attempt has a RoundSteps record
 	refused map[string]string // for each node, the reason given in its last incident record
@@ -397,6 +400,9 @@ func (h *history) close(r *RoundClosed) error {
 	if err := cmp.Or(a.checkStep(r, stepCounted), a.checkCounts(r, r.Count, r.Weight)); err != nil {
 		return err
 	}
+	if a.added != nil && a.added.Partial {
+		return j.closePartial(r)
+	}
 	if len(a.batches) == 1 && a.masks == nil && r.Sum != a.sum {
 		return fmt.Errorf("round %d of job %s closed with a sum that differs from the sum of its "+
 			"only batch",
@@ -444,11 +450,11 @@ func (h *history) close(r *RoundClosed) error {
 // abandon ends an attempt without a result, whichever phase it has reached. The attempt's updates
 // are discarded.
 func (h *history) abandon(r *RoundAbandoned) error {
-	_, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen, phaseCut, phaseCharged)
+	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen, phaseCut, phaseCharged)
 	if err != nil {
 		return err
 	}
-	a.phase = phaseOver
+	a.phase, j.unmasked = phaseOver, j.unmasked && !j.usesRowsOnce()
 	return nil
 }
 

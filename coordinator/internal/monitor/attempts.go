@@ -11,6 +11,9 @@ import (
 // normal when a node or a coordinator restarts.
 const minAbandoned = 3
 
+// minAbandonedByDevices replaces minAbandoned for devices, which often go offline during a round.
+const minAbandonedByDevices = 30
+
 // abandonedAttempts returns the attempts that a job has abandoned since it last closed a round,
 // newest first.
 func abandonedAttempts(j *state.Job) (attempts []*state.Round) {
@@ -32,6 +35,9 @@ func keepsAbandoning(j *state.Job) *stall {
 	if len(attempts) < minAbandoned || attempts[0].Masks == nil {
 		return nil
 	}
+	if j.Declared().Devices && len(attempts) < minAbandonedByDevices {
+		return nil
+	}
 	return &stall{
 		text: fmt.Sprintf("cannot complete round %d: %s", attempts[0].Number, attempts[0].Reason),
 		fix:  "fix the cause, and the job retries automatically" + peersHint(j)}
@@ -41,7 +47,8 @@ func keepsAbandoning(j *state.Job) *stall {
 // masking groups.
 func peersHint(j *state.Job) string {
 	attempts := abandonedAttempts(j)
-	if len(attempts) == 0 || attempts[0].Masks == nil || len(attempts[0].Masks.Groups) > 0 {
+	if len(attempts) == 0 || attempts[0].Masks == nil || len(attempts[0].Masks.Groups) > 0 ||
+		j.Declared().Devices {
 		return ""
 	}
 	return "; owners who pin peers should check their peers files against the output of choir node " +

@@ -139,6 +139,10 @@ func (p plainAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 type roundUpdates struct {
 	sum    *fedavg.Sum
 	digest [32]byte // digest of the `sum` field; set when the round's result is stored
+	// withEarlier is `sum` plus the sums of the round's earlier attempts, or nil if there are none.
+	withEarlier *fedavg.Sum
+	// subtotal is the blob of the total so far if the round needs another attempt, and otherwise zero.
+	subtotal state.Digest
 	// byNode holds the individual updates, sorted by node name. It is set only if the algorithm
 	// needs more than their sum.
 	byNode []fedavg.Named

@@ -46,7 +46,12 @@ func (m maskedAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 			return nil, err
 		}
 	}
-	return m.unmask(ctx, m.current())
+	all, err := m.unmask(ctx, m.current())
+	if err != nil || !m.declared.UsesRowsOnce(m.initial.Kind) {
+		return all, err
+	}
+	m.restExhausted(m.presence.Declined(ctx, m.Replica.State(), attempt.Of(m.key())))
+	return all, m.addEarlier(ctx, all)
 }
 
 // commit commits the Raft command that ends a step of a masked round. It notifies the other
@@ -385,6 +390,9 @@ func setOf(names []string) map[string]bool {
 // Some rounds need every member of the job's fixed sets. In such a round, the error makes the job
 // wait for the missing members, and the attempt does not count towards the max_attempts limit.
 func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) error {
+	if m.declared.Devices {
+		return m.tooFewDevices(ctx, have)
+	}
 	if m.parties() > 0 {
 		return m.tooFewParties(ctx, have+m.missingClause())
 	}
@@ -422,7 +430,7 @@ func firstNames(nodes []string) string {
 // node's update.
 func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	s := m.Replica.State()
-	if j := s.Jobs[m.job]; j == nil || j.Past == 0 {
+	if j := s.Jobs[m.job]; j == nil || j.Past == 0 || m.declared.UsesRowsOnce(m.initial.Kind) {
 		return nil
 	}
 	used := m.presence.Unmasked(ctx, s, attempt.Of(m.key()))

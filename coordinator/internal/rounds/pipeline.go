@@ -67,7 +67,8 @@ func (rs *Rounds) Next(s *state.State, job string, r *state.Round) *choirv1.Roun
 //     weight together with its keys, but the trainer reports that weight only after training.
 func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nextAttempt) {
 	spec := j.MustSpec()
-	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
+	sampled := j.Declared().Devices || r.Fleet > state.MaxMasked ||
+		spec.Goal > 0 && spec.Goal < r.Fleet
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Number >= spec.Rounds || sampled ||
 		rs.Config.Available != nil || len(spec.Schema) == 0 || j.Declared().PaysAttempts {
 		return next

@@ -17,6 +17,8 @@ func PrivacyWarnings(s *state.State, j *state.Job) []string {
 	switch {
 	case j == nil || j.IsQuery():
 		return nil
+	case j.Declared().MasksDevices() && !j.Declared().Privacy.Protects():
+		return []string{maskedDevicesWarning}
 	case j.Declared().Privacy.Protects():
 		return privateJobWarnings(s, j, j.MustSpec())
 	case j.Declared().Masks.On && j.Copy != "":
@@ -98,7 +100,7 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 // used. Coordinators could subtract this job's unmasked reports from the masked sums. That can
 // reveal the values of a node that has so far sent only masked reports.
 func PlainJobWarnings(s *state.State, j *state.Job) []string {
-	if j.Declared().Guarded() {
+	if j.Declared().Guarded() || j.Declared().Devices {
 		return nil
 	}
 	plain := s.PlainReporters(j)

@@ -117,6 +117,9 @@ func (rs *Rounds) scheduledPlan(
 // information. Collecting column statistics a second time has the same cost, so one permission
 // covers both. A masked job may use plans only if its job terms allow it to collect new statistics.
 func (rs *Rounds) mayPlan(ctx context.Context, s *state.State, j *state.Job) bool {
+	if j.Declared().MasksDevices() { // plans need reviews, which describe all rows in every run
+		return false
+	}
 	spec := j.MustSpec()
 	return s.RunsByPlan(j) && j.MayRenew() && !skipsPlansFor(s, spec,
 		olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))))
@@ -212,6 +215,9 @@ func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string 
 			j.Name + " FILE"}
 	case !s.RunsByPlan(j):
 		return nil
+	case j.Declared().MasksDevices():
+		return []string{"the job trains on all rows and keeps its statistics, because masked devices " +
+			"do not report concept drift"}
 	case !j.MayRenew():
 		return []string{"the job trains on all rows and keeps its initial statistics, because the job " +
 			"terms do not allow new statistics, windows of recent rows or trials; to allow these " +

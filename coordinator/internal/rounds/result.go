@@ -29,6 +29,9 @@ func (rs *Rounds) storeResult(
 	var background sync.WaitGroup
 	background.Go(func() { all.digest = all.sum.Digest() })
 	defer background.Wait()
+	if !all.subtotal.IsZero() {
+		return m, nil
+	}
 	j := rs.Replica.State().Jobs[job]
 	p, err := rs.ParsedJob(j)
 	if err != nil {
@@ -40,7 +43,7 @@ func (rs *Rounds) storeResult(
 	}
 	switch r.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return rs.storeStatistics(ctx, p, j.Model, all.sum)
+		return rs.storeStatistics(ctx, p, j.Model, all.total())
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		if m, err = rs.storeNextModel(ctx, j, p, r, all); err == nil {
 			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)

@@ -3,6 +3,7 @@ package rounds
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/updatecodec"
@@ -58,12 +59,8 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 		return nil, err
 	}
 	if plan.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
-		candidates, err := rs.candidates(ctx, job)
-		if err != nil {
+		if plan.Candidates, err = rs.candidateBlobs(ctx, plan.Key); err != nil {
 			return nil, err
-		}
-		for _, v := range candidates {
-			plan.Candidates = append(plan.Candidates, v.Blob)
 		}
 		plan.Reviewed = rs.reviewed(ctx, plan)
 		plan.BaselineCounts = rs.needsBaselineCounts(ctx, plan)
@@ -106,7 +103,7 @@ func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round, a aggrega
 func (rs *Rounds) close(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates, m roundResult,
 ) error {
-	j, sum := rs.Replica.State().Jobs[job], all.sum
+	j, sum := rs.Replica.State().Jobs[job], all.total()
 	spec, minCohort := j.MustSpec(), j.Declared().LeastEvaluated
 	review, err := rs.reviewOf(j, r, sum)
 	if err != nil {
@@ -114,6 +111,10 @@ func (rs *Rounds) close(
 	}
 	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: all.digest[:], Term: r.Term, Review: review,
 		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.underflowPPM}
+	if !all.subtotal.IsZero() {
+		cmd.Subtotal, cmd.SubtotalRows = all.subtotal[:], validationRowsIn(sum)
+		minCohort = math.MaxInt64 // publish no metrics yet
+	}
 	if !m.model.IsZero() {
 		cmd.Model, cmd.Shadow = m.model[:], m.shadow
 	}

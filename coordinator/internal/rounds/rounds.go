@@ -100,6 +100,7 @@ type Rounds struct {
 	vectors      publicVectors
 	preparations preparations
 	turns        turns
+	exhausted    turns // devices that have no unused rows for a masked round
 	waits        waitTimes
 	diskFailed   func(error) // logs a failed disk write; limits how often it logs
 

@@ -41,18 +41,20 @@ func (t *turns) note(s *state.State, job string, r *state.Round, devices []strin
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Goal == jobspec.AllDevices {
 		return
 	}
+	if rounds := uint64(s.DeviceCount()) / uint64(restingShare*r.Goal); rounds > 0 {
+		t.begin(job, devices, rest{r.Number + rounds, now.Add(maxRest)}, now)
+	}
+}
+
+func (t *turns) begin(job string, devices []string, until rest, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.resting == nil {
 		t.resting = map[turnKey]rest{}
 	}
 	maps.DeleteFunc(t.resting, func(_ turnKey, r rest) bool { return now.After(r.until) })
-	rounds := uint64(s.DeviceCount()) / uint64(restingShare*r.Goal)
-	if rounds == 0 {
-		return
-	}
 	for _, name := range devices {
-		t.resting[turnKey{job, name}] = rest{r.Number + rounds, now.Add(maxRest)}
+		t.resting[turnKey{job, name}] = until
 	}
 }
 
@@ -74,7 +76,7 @@ func (rs *Rounds) freeDevices(
 	for name, one := range all {
 		switch {
 		case !one.Present() || one.Working == key.Job || exclusionReason(spec, one) != nil:
-		case takesTurns && rs.turns.isResting(key, name, now):
+		case takesTurns && rs.turns.isResting(key, name, now), rs.exhausted.isResting(key, name, now):
 		case rs.Config.Available != nil && !rs.Config.Available(key.Job, key.Round, name):
 		case s.MayAdmit(j, spec, key.Round, name):
 			free = append(free, name)
@@ -94,6 +96,9 @@ func (rs *Rounds) planDevices(
 	d := s.Jobs[spec.Name].Declared()
 	if d.ChecksIn() {
 		return true
+	}
+	if waited < deviceRetryDelay(s.Jobs[spec.Name]) {
+		return false
 	}
 	free := rs.freeDevices(s, spec, open.Key, open.Kind, all)
 	open.Devices = fedavg.Cohort(open.Seed, free, min(state.Invite(spec), maxAdmission))

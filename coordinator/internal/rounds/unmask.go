@@ -89,6 +89,8 @@ func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUp
 		have := fmt.Sprintf("%d of %d updates unmasked", counted, r.Count)
 		if u.cause != nil {
 			have += fmt.Sprintf(" (%v)", u.cause)
+		} else if m.declared.Devices {
+			return nil, m.tooFewDevices(ctx, have)
 		}
 		return nil, m.tooFewError(ctx, have+brokenClause(m.Replica.State().Jobs[m.job])+m.missingClause())
 	}

@@ -212,6 +212,9 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	if spent != "" {
 		return reasons.New(reasons.AwaitsWindow, spent)
 	}
+	if j.Declared().MasksDevices() {
+		return whyAwaitsDevices(s, j, all)
+	}
 	a := countAvailability(s, j.Name, spec, kind, all)
 	want, minCohort := int(spec.Goal), int(spec.MinimumCohort)
 	if want == 0 {

@@ -86,7 +86,8 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	if spec.GateAnswers && gate.HasDistance(j.Schema) {
 		j.compared = len(j.Declared.Variants(spec))
 	}
-	if err := cmp.Or(j.checkPopulation(spec, settings.Privacy), j.checkParts(spec),
+	if err := cmp.Or(j.checkPopulation(spec, settings.Privacy),
+		j.Declared.checkMaskedDevices(spec), j.checkParts(spec),
 		j.checkBaskets(spec), j.Declared.CheckCohort(spec)); err != nil {
 		return j, fmt.Errorf("job %s: %w", spec.Name, err)
 	}

@@ -52,6 +52,7 @@ type Reader struct {
 	since int64
 	// Validation rows that arrived before this Unix time, in seconds, are skipped.
 	arrived int64
+	seen    seenRange // see FirstSeenAfter
 	// excludeTrained makes the reader skip any validation row that private jobs use for training.
 	excludeTrained bool
 	coarse         bool // whether rows are selected in fixed-size groups; see Coarse
@@ -107,7 +108,7 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
 		gathers: schema.Gathers(), maxBytes: r.maxBytes, cache: &tableCache{},
 		minRows: maps.Clone(r.minRows), train: r.train, eval: r.eval, excludeTrained: r.excludeTrained,
-		since: r.since, arrived: r.arrived, coarse: r.coarse, order: r.order,
+		since: r.since, arrived: r.arrived, coarse: r.coarse, order: r.order, seen: r.seen,
 		table: r.table, encoded: encodedColumns(schema), watched: r.watched}
 	other.digest = schema.Digest()
 	switch own := r.snapshot.Schema(); {

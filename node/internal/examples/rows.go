@@ -88,6 +88,7 @@ type selectionKey struct {
 	minRows, maxRows int
 	excludeTrained   bool
 	coarse           bool
+	seen             seenRange
 }
 
 // maxSelections is the maximum number of cached selections per table. A round needs up to six.
@@ -97,7 +98,7 @@ const maxSelections = 16
 // only the newest.
 func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, error) {
 	c := selectionKey{r.digest, r.second.digest, 0, part, w, max(r.minRows[part], 1), maxRows,
-		r.excludeTrained, r.coarse}
+		r.excludeTrained, r.coarse, r.seen}
 	if part == store.Validation {
 		c.first = r.arrived
 	}
@@ -147,7 +148,7 @@ func (r *Reader) count(f filter) (*rows, error) {
 		}
 	}
 	for block := range s.counts {
-		n, whole := r.countIn(block, f.part), !lossy && s.skip == nil
+		n, whole := r.countIn(block, f.part), !lossy && s.skip == nil && r.seen == seenRange{}
 		if f.part == "" && r.maturity != nil {
 			n, whole = 1, false // private jobs may use rows that the block counts as waiting
 		}
@@ -213,7 +214,8 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	for i := range s.batch.Len() {
 		part := s.batch.Meta[i].Part
 		mine := (part == s.part && !excluded || either && part != store.Held) &&
-			(s.maturity == nil || s.hasOutcome(i)) && (s.skip == nil || !s.skip(block, i))
+			(s.maturity == nil || s.hasOutcome(i)) && (s.skip == nil || !s.skip(block, i)) &&
+			!s.seen.excludes(&s.batch.Meta[i])
 		if mine && stamped {
 			s.at = s.stampOf(block, &s.batch, i)
 			mine = !s.at.before(s.from) && !s.precedes(s.at.arrived, s.at.position) &&

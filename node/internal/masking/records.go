@@ -41,6 +41,7 @@ type Records struct {
 	exists  atomic.Bool
 
 	weightsMu sync.Mutex // guards weightsFile
+	rowsMu    sync.Mutex // serialises useRows
 	durable   bool
 	mirrorMu  sync.Mutex            // guards access to the files that are stored in two copies
 	lost      atomic.Pointer[error] // set when both copies of a file are lost; keeps the first error
@@ -200,6 +201,9 @@ func (r *Records) HasEvaluated(job string, model []byte) bool {
 }
 
 func (u unmaskHistory) allows(round uint64, s sumID) error {
+	if s == unusedRowsSum() {
+		return nil
+	}
 	if u.reply != [32]byte{} && round <= u.round {
 		return &RepeatedSumError{fmt.Sprintf("the node has already helped to unmask round %d, and "+
 			"participates only in later rounds", u.round)}
@@ -231,7 +235,7 @@ var errNotRecorded = errors.New("cannot record the round as unmasked")
 func (r *Records) markUnmasked(a *unmaskReply) error {
 	u, err := r.history(a.key.Job)
 	digest := sha256.Sum256(a.encode())
-	if err != nil || u.reply == digest {
+	if err != nil || u.reply == digest || a.sum == unusedRowsSum() {
 		return err
 	}
 	if err := u.allows(a.key.Round, a.sum); err != nil {

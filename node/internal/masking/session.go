@@ -43,6 +43,8 @@ type Work struct {
 	// Rows tracks whether the rows from which the update was computed have been erased. It is nil
 	// if the update stays valid after an erasure.
 	Rows Rows
+	// Unused identifies the update's rows if the round uses each row only once.
+	Unused RowRange
 	// Mask masks the update and saves the payload. It is called at most once. `set` is the fixed
 	// set of nodes whose evaluations are summed with this node's, or 0 if there is none.
 	Mask func(n *secagg.Node, sharers, set secagg.Set) error
@@ -154,6 +156,11 @@ func (s *session) mask(ctx context.Context, w *Work) (*secagg.Node, error) {
 	})
 	if w.Rows != nil && w.Rows.Err() != nil {
 		return j.node, w.Rows.Err()
+	}
+	if w.Declared.UsesRowsOnce(w.Task.Kind) {
+		if err := s.all.deps.Records.useRows(w.Unused); err != nil {
+			return j.node, err
+		}
 	}
 	s.all.prepareNext(w)
 	err = w.Mask(j.node, j.sharers, s.ownSet(j, w))

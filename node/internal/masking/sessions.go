@@ -2,7 +2,7 @@
 // update for a masked round, a session holds the update and performs the remaining protocol steps
 // in its own goroutine:
 //
-//	err := sessions.Admit(task.Key)    // before any work
+//	err := sessions.Admit(key, false)  // before any work
 //	sessions.Begin(work)               // announces keys, shares seeds, masks, saves the payload
 //	task = sessions.NextUpload()       // the node uploads; the session confirms and unmasks
 //
@@ -150,7 +150,9 @@ var errReplaced = errors.New("a later attempt has started")
 // Admit returns an error if the node may not start a session for the given attempt. If the job
 // still has a session for an earlier attempt, Admit ends that session and erases its saved secret
 // shares. Otherwise the old shares could be used to unmask a second sum in the same round.
-func (all *Sessions) Admit(key *choirv1.RoundKey) error {
+//
+// A round that uses each row only once may have the number of a round that was unmasked before.
+func (all *Sessions) Admit(key *choirv1.RoundKey, usesRowsOnce bool) error {
 	var old *session
 	var running int
 	all.locked(func() { old, running = all.byJob[key.Job], len(all.byJob) })
@@ -168,7 +170,7 @@ func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 		<-old.done
 	}
 	r := all.deps.Records
-	if err := r.check(key.Job, key.Round); err != nil {
+	if err := r.check(key.Job, key.Round); err != nil && !usesRowsOnce {
 		return err
 	}
 	return cmp.Or(r.create(), r.eraseReply(key.Job))

@@ -42,6 +42,8 @@ type unmaskReply struct {
 func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	t, d := work.Task, work.Declared
 	switch {
+	case d.UsesRowsOnce(t.Kind):
+		return unusedRowsSum()
 	case d.FixedGroups || work.Grouping > 0 && d.WholeGroups(t.Kind, t.Key.Round):
 		return sumID{metricsSumID(work.Grouping), digestOf(survivors)}
 	case !d.Repeats(t.Kind, t.Key.Round):

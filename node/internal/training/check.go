@@ -40,6 +40,9 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	if err := s.CheckSteps(t.Steps); err != nil {
 		return nil, fmt.Errorf("job %s: %w", t.Job.Name, err)
 	}
+	if s.Declared.Devices && t.Grouping > 0 {
+		return nil, fmt.Errorf("job %s: invalid task: devices cannot form fixed sets", t.Job.Name)
+	}
 	if err := checkReviewed(t.Task, s); err != nil {
 		return nil, err
 	}

@@ -112,6 +112,9 @@ func (w *Trainer) prepareFromRows(
 	if err := w.rows.Train(m.Statistics, work, s.Counts(t.Key.Round)); err != nil {
 		return before, err
 	}
+	if s.Declared.MasksDevices() { // validation rows are reserved for releases
+		return before, w.openRunner(t, s, m)
+	}
 	return w.evaluateModel(ctx, t, s, m)
 }
 

@@ -104,6 +104,7 @@ type Trainer struct {
 	// weightRows is the number of training rows in the current task's table, or 0 if they were not
 	// counted. It determines the weight of a masked update.
 	weightRows int64
+	unused     masking.RowRange // see UnusedRows
 }
 
 // IsBusy reports whether the trainer is computing an update. It is safe for concurrent use.
@@ -159,7 +160,7 @@ func (w *Trainer) Work(
 	defer func() {
 		w.closeRunner()
 		leave()
-		w.source, w.weightRows, w.file = nil, 0, nil
+		w.source, w.weightRows, w.file, w.unused = nil, 0, nil, masking.RowRange{}
 	}()
 	var u *fedavg.Update
 	w.busy.Store(true)
@@ -243,6 +244,9 @@ func (w *Trainer) computeOnce(
 		return nil, err
 	}
 	if err := w.applyWindows(t, s); err != nil {
+		return nil, err
+	}
+	if err := w.selectUnusedRows(t, s); err != nil {
 		return nil, err
 	}
 	u, err := s.spec.guard.compute(ctx, w, t, s)

@@ -57,6 +57,8 @@ func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 		}
 	} else if used, ok := errors.AsType[*masking.RepeatedSumError](why); ok {
 		public, d.Used = reasons.New(reasons.MaskingRefused, used), true
+	} else if errors.Is(why, masking.ErrRowsUsed) {
+		public = reasons.New(reasons.NoUnusedRows)
 	} else if errors.Is(why, masking.ErrDamaged) {
 		public = reasons.New(reasons.MaskingRefused, masking.ErrDamaged)
 	} else if store.IsDiskFull(why) {

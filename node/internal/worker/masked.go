@@ -72,7 +72,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	if work.Owner, err = w.Trainer.Policy.Demand(s.Privacy, w.Trainer.Key); err != nil {
 		return err
 	}
-	if err := w.Sessions.Admit(t.Key); err != nil {
+	if err := w.Sessions.Admit(t.Key, work.Declared.UsesRowsOnce(t.Kind)); err != nil {
 		return err
 	}
 	if work.Grouping, err = w.Sessions.Grouping(ctx, t.Task); err != nil {
@@ -102,6 +102,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 		if err != nil {
 			return err
 		}
+		work.Unused = w.Trainer.UnusedRows()
 		work.Weight, work.Evaluated = held.Weight(), held.Evaluated()
 		work.Mask = func(node *secagg.Node, sharers, set secagg.Set) error {
 			payload, err := held.EncodeIn(h, node, sharers, set)

@@ -15020,9 +15020,13 @@ type CloseRound struct {
 	// The model that the next round starts from; if absent, the exact model is used.
 	Shadow *Shadow `protobuf:"bytes,20,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	// The adaptive codec's step exponents for the next round; see Task.steps.
-	Steps         []int32          `protobuf:"zigzag32,10,rep,packed,name=steps,proto3" json:"steps,omitempty"`
-	Sets          []*SetEvaluation `protobuf:"bytes,40,rep,name=sets,proto3" json:"sets,omitempty"`     // in masked rounds, the fixed sets that the evaluations include
-	Review        *Review          `protobuf:"bytes,80,opt,name=review,proto3" json:"review,omitempty"` // set in evaluation rounds that have a review
+	Steps  []int32          `protobuf:"zigzag32,10,rep,packed,name=steps,proto3" json:"steps,omitempty"`
+	Sets   []*SetEvaluation `protobuf:"bytes,40,rep,name=sets,proto3" json:"sets,omitempty"`     // in masked rounds, the fixed sets that the evaluations include
+	Review *Review          `protobuf:"bytes,80,opt,name=review,proto3" json:"review,omitempty"` // set in evaluation rounds that have a review
+	// Set if a masked round of devices needs another attempt before it has a result: the blob id of
+	// the total of its attempts so far, and the number of validation rows in that total.
+	Subtotal      []byte `protobuf:"bytes,240,opt,name=subtotal,proto3" json:"subtotal,omitempty"`
+	SubtotalRows  uint64 `protobuf:"varint,241,opt,name=subtotal_rows,json=subtotalRows,proto3" json:"subtotal_rows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15153,6 +15157,20 @@ func (x *CloseRound) GetReview() *Review {
 		return x.Review
 	}
 	return nil
+}
+
+func (x *CloseRound) GetSubtotal() []byte {
+	if x != nil {
+		return x.Subtotal
+	}
+	return nil
+}
+
+func (x *CloseRound) GetSubtotalRows() uint64 {
+	if x != nil {
+		return x.SubtotalRows
+	}
+	return 0
 }
 
 // Shadow is a rounded copy of a round's model. Nodes download it as a small difference from the
@@ -21046,7 +21064,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
 	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
-	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xd9\x03\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\x9c\x04\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -21066,7 +21084,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05steps\x18\n" +
 	" \x03(\x11R\x05steps\x12+\n" +
 	"\x04sets\x18( \x03(\v2\x17.choir.v1.SetEvaluationR\x04sets\x12(\n" +
-	"\x06review\x18P \x01(\v2\x10.choir.v1.ReviewR\x06review\"}\n" +
+	"\x06review\x18P \x01(\v2\x10.choir.v1.ReviewR\x06review\x12\x1b\n" +
+	"\bsubtotal\x18\xf0\x01 \x01(\fR\bsubtotal\x12$\n" +
+	"\rsubtotal_rows\x18\xf1\x01 \x01(\x04R\fsubtotalRows\"}\n" +
 	"\x06Shadow\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\fR\x04blob\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1e\n" +

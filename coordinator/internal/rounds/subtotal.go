@@ -1,0 +1,83 @@
+package rounds
+
+import (
+	"cmp"
+	"context"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// statisticsShare limits a job's statistics to one enrolled device in this many. Some devices never
+// return, and later jobs need unused rows too.
+const statisticsShare = 3
+
+// statisticsGoal returns the number of updates that the statistics of a masked device job need.
+func statisticsGoal(s *state.State, j *state.Job, spec *choirv1.JobSpec) int64 {
+	goal := j.Declared().DeviceGoal(spec, choirv1.RoundKind_ROUND_KIND_STATISTICS, j.Began)
+	return max(min(int64(goal), int64(s.DeviceCount()/statisticsShare)), int64(spec.MinimumCohort))
+}
+
+// addEarlier adds the sums of the round's earlier attempts to this attempt's. If the total is still
+// too small for a result, it stores the total for the next attempt.
+func (m maskedAggregation) addEarlier(ctx context.Context, all *roundUpdates) (err error) {
+	s := m.Replica.State()
+	j := s.Jobs[m.job]
+	if j == nil {
+		return state.ErrStale
+	}
+	if id := j.Subtotal.Sum; !id.IsZero() {
+		body, err := m.blobs.Get(ctx, id)
+		if err == nil {
+			all.withEarlier, err = fedavg.DecodeSum(body)
+		}
+		if err == nil {
+			err = all.withEarlier.Merge(all.sum)
+		}
+		if err != nil {
+			return abandonf("cannot add the sum of the round's earlier attempts: %v", err)
+		}
+	}
+	total := all.total()
+	complete := total.Count >= statisticsGoal(s, j, m.spec)
+	if m.initial.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
+		complete = validationRowsIn(total) >= uint64(m.spec.MinimumValidationRows)
+	}
+	if !complete {
+		all.subtotal, err = m.storeUncached(ctx, total.Encode())
+	}
+	return err
+}
+
+// total returns the sum from which the round's statistics or evaluations are computed.
+func (u *roundUpdates) total() *fedavg.Sum { return cmp.Or(u.withEarlier, u.sum) }
+
+func validationRowsIn(sum *fedavg.Sum) uint64 {
+	if len(sum.Evaluations) == 0 {
+		return 0
+	}
+	return uint64(sum.Evaluations[0].Examples)
+}
+
+// candidateBlobs returns the models for an attempt at an evaluation round. Attempts whose sums are
+// added up must evaluate the same models.
+func (rs *Rounds) candidateBlobs(
+	ctx context.Context, key *choirv1.RoundKey,
+) (ids [][]byte, _ error) {
+	j := rs.Replica.State().Jobs[key.Job]
+	if j == nil {
+		return nil, state.ErrStale
+	}
+	for _, id := range j.SubtotalOf(key.Round).Candidates {
+		ids = append(ids, id[:])
+	}
+	if len(ids) > 0 {
+		return ids, nil
+	}
+	candidates, err := rs.candidates(ctx, key.Job)
+	for _, v := range candidates {
+		ids = append(ids, v.Blob)
+	}
+	return ids, err
+}
