@@ -14,6 +14,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -125,7 +126,25 @@ func (c nodesService) pollReply(
 	reply.ProtectedModels = monitor.ProtectedModels(s, req.Versions, reply.Releases)
 	reply.Shareable = shareableFor(s, node, req.Keeps, c.deps.Now())
 	reply.BusyMs = uint32(c.presence.WorstCaseLatency() / time.Millisecond)
+	reply.Stay = gathersDevice(s, node, req)
 	return reply, nil
+}
+
+// gathersDevice reports whether a running masked job could take the polling device in a new round.
+func gathersDevice(s *state.State, node string, req *choirv1.PollRequest) bool {
+	if !device.IsName(node) || req.Resting {
+		return false
+	}
+	for name, j := range s.Jobs {
+		unfit := func(u *choirv1.Unfit) bool { return u.GetJob() == name }
+		if j.State != state.JobRunning || j.Wakes > 0 || slices.ContainsFunc(req.Unfit, unfit) {
+			continue
+		}
+		if d := j.Declared(); d.Devices && !d.ChecksIn() && s.Member(node).May(j.MustSpec()) {
+			return true
+		}
+	}
+	return false
 }
 
 // isCounted reports whether an attempt has accepted an update of a node.

@@ -131,7 +131,7 @@ func (n *Node) withheldReason() string {
 func (n *Node) condition() *choirv1.Condition {
 	c, p := &choirv1.Condition{Withheld: n.withheldReason()}, n.permission.Load()
 	switch {
-	case !n.env.reportCondition:
+	case !n.env.reportCondition, n.cfg.Device:
 		return nil
 	case c.Withheld != "":
 	case !p.isValid():

@@ -1,17 +1,22 @@
 package node
 
 import (
+	"crypto/rand"
 	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/reasons"
 	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/identity"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/training"
 	"choir.example/node/store"
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -82,6 +87,41 @@ func TestNoCoordinatorGetsMetricsAgainstTheOwner(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The coordinators' permission and the configuration make no difference on a device.
+func TestADevicesPollDoesNotDependOnItsRows(t *testing.T) {
+	asDevice := func(c *Config) {
+		box, err := seal.OpenKeys(c.Dir+"/keys", rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		id, _ := identity.Load(c.Dir, box.Sub("identity"))
+		id.Name = device.Name(id.Public())
+		if err := id.Save(c.Dir, box.Sub("identity")); err != nil {
+			t.Fatal(err)
+		}
+		c.Name, c.Device, c.Report, c.Queries, c.Hours = "", true, new(true), exactQueries, "2-3 UTC"
+	}
+	withLiveFigure(t, asDevice, func(t *testing.T, n *Node) {
+		n.handlePollReply(t.Context(), n.pollRequest(nil),
+			&choirv1.PollReply{Figures: true, Canaries: []*choirv1.ReleaseRef{fedtest.Ref("toy", 2)}})
+		before := n.pollRequest(nil)
+		n.server.Handler().ServeHTTP(httptest.NewRecorder(),
+			httptest.NewRequest("POST", "/v2/models/toy/infer", strings.NewReader(nodetest.Request)))
+		if _, err := n.tables.Drop(""); err != nil {
+			t.Fatal(err)
+		}
+		after := n.pollRequest(nil)
+		if !proto.Equal(before, after) || after.Condition != nil || !after.Report.Models[0].VerifiedOnly {
+			t.Errorf("with rows: %v\nwithout: %v", before, after)
+		}
+		query := &training.Spec{}
+		query.Declared.Query = true
+		if n.trainer.AdmitQuery(query) == nil || n.evaluator.TrainLocal {
+			t.Error("the device answers queries or trains a local model")
+		}
+	})
 }
 
 func TestMetricsShowLiveQuality(t *testing.T) {

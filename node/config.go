@@ -39,7 +39,8 @@ type Config struct {
 	Name string
 	Dir  string // directory for keys, data and unfinished work; created with mode 0700
 	// Device makes the node a device, which holds one person's rows and takes only jobs with
-	// `population: devices`. Its name is derived from its key, so Name must be empty.
+	// `population: devices`. Its name is derived from its key, so Name must be empty. A device
+	// ignores Alone, ServeWorse, Report and Queries, and its default erasure delay is 5 minutes.
 	Device bool
 	// HTTP is the address of the prediction server. If it is empty, the server does not listen. A
 	// non-loopback address requires Certificate and Key.
@@ -155,9 +156,21 @@ func (c Config) consent() training.Consent {
 		NoReports: c.Report != nil && !*c.Report}
 }
 
+// asDevice returns the configuration with which the named device runs. One person's rows are too
+// few to compare models, and too revealing to report on. A device has little uptime, and no owner
+// who could cancel an erasure order.
+func (c Config) asDevice(name string) Config {
+	c.Name, c.Alone, c.ServeWorse, c.Report, c.Queries = name, false, true, new(false), ""
+	c.Erasures.Delay = cmp.Or(c.Erasures.Delay, 5*time.Minute)
+	return c
+}
+
 func (c Config) check() error {
 	if c.Name == "" && !c.Device || c.Dir == "" {
 		return setting.Errorf("Name", " and Dir are required")
+	}
+	if c.Device && c.Name != "" {
+		return setting.Errorf("Name", " is %q; omit it, because a device gets a random name", c.Name)
 	}
 	if !c.Device && !namePattern.MatchString(c.Name) {
 		return setting.Errorf("Name",

@@ -19,6 +19,8 @@ import (
 func (n *Node) disclosures(sent []Sent) (lines []string) {
 	c := n.condition()
 	switch {
+	case n.cfg.Device:
+		return []string{"no metrics, drift or new values, because it is a device", roundDisclosure(sent)}
 	case c == nil:
 		return nil
 	case c.Withheld != "":

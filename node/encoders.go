@@ -31,6 +31,5 @@ func (n *Node) startEncoderCache(ctx context.Context) (stop func()) {
 	return func() {
 		cancel()
 		wg.Wait()
-		n.encoders.Close()
 	}
 }

@@ -2,10 +2,13 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
+	"choir.example/internal/usererr"
 	"choir.example/node/internal/erasure"
+	"choir.example/node/internal/membership"
 )
 
 // Leaving holds the options for leaving a federation.
@@ -30,14 +33,25 @@ func (n *Node) Leave(ctx context.Context, how Leaving) error {
 		n.member.Discover(ctx, n.client.Addresses())
 	}
 	receipt, err := n.member.Withdraw(ctx)
+	if err != nil && n.cfg.Device && !how.Force {
+		// An app cannot pass --force, and needs no receipt if its membership has already ended.
+		why := n.member.CheckStanding(ctx)
+		if why == nil || errors.Is(why, membership.ErrOffline) {
+			return fmt.Errorf("the node has not left: %w: %w", membership.ErrOffline, err)
+		}
+		how.Force = true
+	}
 	if err != nil && (!how.Force || ctx.Err() != nil) {
 		return fmt.Errorf("no coordinator sent a receipt, so nothing was destroyed; try again, or use "+
-			"--force to leave without a receipt: %w", err)
+			"--force to leave without a receipt: %w", usererr.WithKind(err, membership.ErrOffline))
 	}
 	if how.KeepRows {
 		if err := n.erasures.Finish(ctx); err != nil {
 			return fmt.Errorf("finish the pending erasure orders: %w", err)
 		}
+	}
+	// A device's ledger passes on without a claim, which would link the two names in the audit log.
+	if how.KeepRows && !n.cfg.Device {
 		if err := n.budget.succession.Keep(); err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,6 +93,9 @@ type Node struct {
 	metricsServer *scrape.Server // nil unless Config.Metrics is set
 
 	quit atomic.Pointer[context.CancelFunc] // stops Run; nil while the node is not running
+
+	visit      atomic.Pointer[visit]              // nil unless Work is in progress
+	cancelPoll atomic.Pointer[context.CancelFunc] // interrupts the current poll
 }
 
 // New opens the directory of an enrolled node. Call Close to release its files and ports.
@@ -138,10 +142,13 @@ func newNode(cfg Config, deps Deps) (_ *Node, err error) {
 	if n.id == nil || len(n.id.Chain) == 0 {
 		return nil, notEnrolled(cfg)
 	}
-	if cfg.Device {
-		cfg.Name, n.cfg.Name = n.id.Name, n.id.Name
+	if err := identity.CheckKind(cfg.Dir, n.id, cfg.Device); err != nil {
+		return nil, err
 	}
-	if err := n.id.CheckName(cfg.Dir, cfg.Name); err != nil {
+	if cfg.Device {
+		n.cfg = cfg.asDevice(n.id.Name)
+	}
+	if err := n.id.CheckName(cfg.Dir, n.cfg.Name); err != nil {
 		return nil, err
 	}
 	if err := n.id.OpenTrust(cfg.Dir, n.box, deps.Log); err != nil {
@@ -160,7 +167,7 @@ func newNode(cfg Config, deps Deps) (_ *Node, err error) {
 var ErrNotEnrolled = errors.New("the node is not enrolled; enrol it with a token")
 
 func notEnrolled(cfg Config) error {
-	return fmt.Errorf("open node %s: %w", cfg.Name, ErrNotEnrolled)
+	return fmt.Errorf("open node %s: %w", cmp.Or(cfg.Name, cfg.Dir), ErrNotEnrolled)
 }
 
 // Tables returns the tables that hold the node's private data.

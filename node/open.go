@@ -42,6 +42,10 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 	if n.tables, err = store.OpenTablesLogged(n.cfg.Dir, dataKey, n.deps.Log); err != nil {
 		return err
 	}
+	if err := erasure.FinishWipe(n.cfg.Dir, dataKey, n.tables, n.deps.Log); err != nil {
+		return err
+	}
+	n.deps.Observe = n.countForWork(n.deps.Observe)
 	if err := n.openClient(); err != nil {
 		return err
 	}

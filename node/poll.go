@@ -22,6 +22,7 @@ func (n *Node) pollRequest(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := n.pollRequestDuringTask(finished)
 	n.worker.AddToPoll(req)
 	req.Keeps = n.jobsWithState()
+	n.visit.Load().shorten(req)
 	return req
 }
 
@@ -61,6 +62,7 @@ func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.Poll
 func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResult {
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
+	n.cancelPoll.Store(&cancel)
 	req := n.pollRequest(finished)
 	// Skip the poll if a masked update is already waiting to be uploaded. An update that becomes
 	// ready after the call to beforePoll cancels the poll. This check catches an update that became
@@ -114,6 +116,7 @@ func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelF
 func (n *Node) handlePollReply(
 	ctx context.Context, req *choirv1.PollRequest, reply *choirv1.PollReply,
 ) {
+	n.visit.Load().noteReply()
 	n.sessions.AckDeclines(req.Declined)
 	n.updatePermission(req, reply)
 	for _, e := range reply.Ended {

@@ -18,6 +18,24 @@ import (
 // coordinator that the node is stopping, and returns nil within half a second. An update that is
 // still being uploaded stays on disk until the next Run.
 func (n *Node) Run(ctx context.Context) error {
+	ctx, quit := context.WithCancel(ctx)
+	defer quit()
+	n.quit.Store(&quit)
+	defer n.quit.Store(nil)
+	return n.serve(ctx, n.participate)
+}
+
+// Serve is like Run, but neither trains nor uses the network, except during calls to Work. It is
+// meant for devices.
+func (n *Node) Serve(ctx context.Context) error {
+	return n.serve(ctx, func(ctx context.Context) error {
+		<-ctx.Done()
+		return nil
+	})
+}
+
+// serve serves the saved releases and expires rows until `during` returns.
+func (n *Node) serve(ctx context.Context, during func(context.Context) error) error {
 	if p := n.cfg.rules(); p.Protects() && p.Epsilon == 0 {
 		n.deps.Log.Warn("the policy allows private jobs with any epsilon; set policy.epsilon to limit it")
 	}
@@ -25,10 +43,6 @@ func (n *Node) Run(ctx context.Context) error {
 	if err := n.cfg.rules().CheckPeers(n.id.Public(), n.deps.Log); err != nil {
 		return fmt.Errorf("run node %s: %w", n.id.Name, err)
 	}
-	ctx, quit := context.WithCancel(ctx)
-	defer quit()
-	n.quit.Store(&quit)
-	defer n.quit.Store(nil)
 	defer context.AfterFunc(ctx, n.trainer.Programs.StopStarting)()
 	defer n.env.startRetention(n, ctx)()
 	n.releases.RepairVersions()
@@ -39,7 +53,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if !n.orders.LacksRecalls() {
 		n.releases.LoadSaved()
 	}
-	defer n.startEncoderCache(ctx)()
+	defer n.encoders.Close()
 	n.adapter.Load()
 	n.logDamage()
 	stop, err := n.serveAll()
@@ -50,6 +64,12 @@ func (n *Node) Run(ctx context.Context) error {
 	if f := n.deps.Observe.Started; f != nil {
 		f()
 	}
+	return during(ctx)
+}
+
+// participate polls for tasks, releases and orders until ctx is cancelled.
+func (n *Node) participate(ctx context.Context) error {
+	defer n.startEncoderCache(ctx)()
 	defer n.env.startBackground(n, ctx)()
 	defer n.releases.Start(ctx)()
 	defer n.followOrders(ctx)()
@@ -105,6 +125,9 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 			return nil, err
 		}
 		n.worker.DeclineUnconfirmed(reply.Task)
+		if v := n.visit.Load(); v != nil {
+			v.notePoll(reply.Task != nil || reply.Stay || n.hasUnfinishedWork())
+		}
 		busy := false
 		if reply.Task != nil {
 			finished = outbox.Finish(finished, reply.Task.Key)
@@ -184,9 +207,14 @@ func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() { n.scrub(ctx) })
 	wg.Go(func() { n.trainer.Examples.Backlog.Run(ctx, n.schedule) })
-	wg.Go(func() { n.trainer.Columns.Run(ctx, func() bool { return n.schedule.PauseReason() != "" }) })
+	if !n.cfg.Device {
+		paused := func() bool { return n.schedule.PauseReason() != "" }
+		wg.Go(func() { n.trainer.Columns.Run(ctx, paused) })
+	}
 	if n.server != nil {
 		wg.Go(func() { n.adapter.Run(ctx) })
+	}
+	if n.server != nil && !n.cfg.Device {
 		wg.Go(func() { n.live.Run(ctx) })
 	}
 	if n.evaluator.TrainLocal {

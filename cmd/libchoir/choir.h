@@ -28,9 +28,27 @@ typedef int choir_result;
 enum {
   CHOIR_OK = 0,
   CHOIR_ERROR = 1,        /* *out describes the error */
-  CHOIR_NOT_ENROLLED = 2, /* from choir_open: call choir_enrol first */
+  CHOIR_NOT_ENROLLED = 2, /* from choir_open or choir_work: enrol the node first */
   CHOIR_CLOSED = 3        /* the handle does not refer to an open node */
 };
+
+/* The cause of an error, in more detail than a choir_result. Later versions may add codes. */
+typedef int choir_code;
+enum {
+  CHOIR_CODE_NONE = 0,
+  CHOIR_CODE_INTERNAL = 1,     /* any other error, such as a full disk */
+  CHOIR_CODE_NOT_ENROLLED = 2, /* also after expiry: get a token and enrol */
+  CHOIR_CODE_CLOSED = 3,
+  CHOIR_CODE_INVALID = 4,      /* an argument or the configuration is wrong */
+  CHOIR_CODE_OFFLINE = 5,      /* no coordinator is available: try again later */
+  CHOIR_CODE_TOKEN = 6,        /* the token is malformed, expired, used or for another role */
+  CHOIR_CODE_REVOKED = 7,      /* an operator has revoked the node */
+  CHOIR_CODE_WRONG_KEY = 8,    /* "key" does not open the directory */
+  CHOIR_CODE_NO_MODEL = 9      /* the node does not serve the model yet */
+};
+
+/* Returns the code of this thread's last call that returned a choir_result. */
+choir_code choir_error_code(void);
 
 /* Enrols the node in the token's federation. config is JSON and must contain at least
  * {"name": "till-7", "dir": "/data/choir"}. token is the output of choir token create.
@@ -39,10 +57,32 @@ choir_result choir_enrol(const char *config, const char *token, char **out);
 
 /* Starts an enrolled node in the background and stores its handle in *node (0 on error). It needs
  * no network access: stored releases can make predictions as soon as the call returns. Only one
- * node at a time can open a directory. */
+ * node at a time can open a directory. A device, {"device": true, "dir": "/data/choir"}, also opens
+ * before enrolment, and uses the network only while it enrols, works or leaves. */
 choir_result choir_open(const char *config, choir_node *node, char **out);
 
-/* Waits for calls in progress and stops the node. The handle is closed even if the call fails. */
+/* Like choir_enrol, for an open node. A device whose membership has expired keeps its data. */
+choir_result choir_enrol_node(choir_node node, const char *token, char **out);
+
+/* Returns 1 if the node is open and enrolled, and 0 otherwise. Only choir_work detects expiry. */
+int choir_enrolled(choir_node node);
+
+/* Trains, and fetches releases and orders, until nothing is left to do ("done") or the time is up.
+ * Pausing, closing, enrolling, erasing, leaving or another choir_work interrupts the call. A node
+ * that is paused or outside its hours does not train, and "resting" gives the reason.
+ * Result: {"updates": 1, "releases": 0, "done": true} */
+choir_result choir_work(choir_node node, int seconds, char **out);
+
+/* Destroys all rows and everything derived from them. It needs no network. The schemas, releases,
+ * enrolment and privacy ledger stay. */
+choir_result choir_erase(choir_node node, char **out);
+
+/* Withdraws the node from its federation, and destroys its identity and models. The rows stay. A
+ * device can then enrol again. Without a network, the call fails and changes nothing. */
+choir_result choir_leave(choir_node node, char **out);
+
+/* Interrupts choir_work, waits for other calls in progress and stops the node. The handle is closed
+ * even if the call fails. */
 choir_result choir_close(choir_node node, char **out);
 
 /* Creates the table that a schema names, or extends that table's schema. schema is JSON with the

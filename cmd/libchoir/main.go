@@ -47,6 +47,7 @@ type args = []*C.choir_text
 // *out and returns the matching result code.
 func callWithResult(out **C.char, texts args, f func([]string) (string, error)) C.choir_result {
 	text, err := callGuarded(texts, f)
+	setLastCode(err)
 	if err != nil {
 		text = err.Error()
 	}
@@ -78,7 +79,7 @@ func callGuarded(texts args, f func([]string) (string, error)) (_ string, err er
 	var copies []string
 	for i, text := range texts {
 		if text == nil {
-			return "", fmt.Errorf("string argument %d is NULL", i+1)
+			return "", fmt.Errorf("string argument %d %w", i+1, errNull)
 		}
 		copies = append(copies, C.GoString((*C.char)(text)))
 	}
@@ -98,7 +99,8 @@ func choir_enrol(config, token *C.choir_text, out **C.char) C.choir_result {
 //export choir_open
 func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_result {
 	if node == nil {
-		return call(out, nil, func([]string) error { return errors.New("the node argument is NULL") })
+		return call(out, nil,
+			func([]string) error { return fmt.Errorf("the node argument %w", errNull) })
 	}
 	*node = 0
 	return call(out, args{config}, func(s []string) error {
@@ -174,6 +176,38 @@ func choir_status(node C.choir_node, out **C.char) C.choir_result {
 	return callWithResult(out, nil,
 		func([]string) (string, error) { return nodeByHandle(node).Status() })
 }
+
+//export choir_enrol_node
+func choir_enrol_node(node C.choir_node, token *C.choir_text, out **C.char) C.choir_result {
+	return call(out, args{token}, func(s []string) error { return nodeByHandle(node).Enrol(s[0]) })
+}
+
+//export choir_enrolled
+func choir_enrolled(node C.choir_node) C.int {
+	if nodeByHandle(node).Enrolled() {
+		return 1
+	}
+	return 0
+}
+
+//export choir_work
+func choir_work(node C.choir_node, seconds C.int, out **C.char) C.choir_result {
+	return callWithResult(out, nil,
+		func([]string) (string, error) { return nodeByHandle(node).Work(int(seconds)) })
+}
+
+//export choir_erase
+func choir_erase(node C.choir_node, out **C.char) C.choir_result {
+	return call(out, nil, func([]string) error { return nodeByHandle(node).Erase() })
+}
+
+//export choir_leave
+func choir_leave(node C.choir_node, out **C.char) C.choir_result {
+	return call(out, nil, func([]string) error { return nodeByHandle(node).Leave() })
+}
+
+//export choir_error_code
+func choir_error_code() C.choir_code { return lastCode() }
 
 //export choir_free
 func choir_free(text *C.char) { C.free(unsafe.Pointer(text)) }

@@ -33,6 +33,10 @@ static void all_closed(choir_node n) {
   WANT(CHOIR_CLOSED, choir_pause(n, &out));
   WANT(CHOIR_CLOSED, choir_resume(n, &out));
   WANT(CHOIR_CLOSED, choir_status(n, &out));
+  WANT(CHOIR_CLOSED, choir_enrol_node(n, "", &out));
+  WANT(CHOIR_CLOSED, choir_work(n, 1, &out));
+  WANT(CHOIR_CLOSED, choir_erase(n, &out));
+  WANT(CHOIR_CLOSED, choir_leave(n, &out));
   WANT(CHOIR_CLOSED, choir_close(n, &out));
 }
 
@@ -63,14 +67,32 @@ static void *busy(void *unused) {
   return unused;
 }
 
+#define WANT_CODE(code, call) check(((call), choir_error_code() == (code)), __LINE__)
+
+static void unenrolled_device(void) {
+  choir_node n;
+  WANT_CODE(CHOIR_CODE_NONE, choir_open("{\"device\": true, \"dir\": \"phone\"}", &n, &out));
+  check(!choir_enrolled(n), __LINE__);
+  WANT_CODE(CHOIR_CODE_NOT_ENROLLED, choir_work(n, 1, &out));
+  WANT_CODE(CHOIR_CODE_TOKEN, choir_enrol_node(n, "nonsense", &out));
+  WANT_CODE(CHOIR_CODE_INVALID, choir_enrol_node(n, NULL, &out));
+  WANT_CODE(CHOIR_CODE_NO_MODEL, choir_predict(n, "purchase", row, &out));
+  WANT_CODE(CHOIR_CODE_NONE, choir_erase(n, &out));
+  WANT_CODE(CHOIR_CODE_NONE, choir_close(n, &out));
+  WANT_CODE(CHOIR_CODE_CLOSED, choir_leave(n, &out));
+}
+
 int main(int argc, char **argv) {
   check(argc == 3, __LINE__);
   row = argv[2];
   all_closed(0);
   all_closed(UINT64_MAX);
+  unenrolled_device();
   WANT(CHOIR_ERROR, choir_open(argv[1], NULL, &out));
   WANT(CHOIR_OK, choir_open(argv[1], &node, &out));
   WANT(CHOIR_OK, choir_predict(node, "purchase", row, &out));
+  check(choir_enrolled(node), __LINE__);
+  WANT_CODE(CHOIR_CODE_OFFLINE, choir_work(node, 30, &out));
   choir_node second;
   WANT(CHOIR_ERROR, choir_open(argv[1], &second, &out));
 

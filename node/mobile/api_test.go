@@ -7,14 +7,15 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
 	"choir.example/internal/testutil/tier"
 )
 
-// The API uses only what gomobile can bind: strings, errors and pointers to the package's own
-// structs, in functions with at most one result besides an error.
+// The API uses only what gomobile can bind: strings, ints, booleans, errors and pointers to the
+// package's own structs, in functions with at most one result besides an error.
 func TestAPIHasOnlyTypesThatGomobileBinds(t *testing.T) {
 	tier.Long.Require(t)
 	scope := checked(t).Scope()
@@ -47,7 +48,8 @@ func TestAPIHasOnlyTypesThatGomobileBinds(t *testing.T) {
 			}
 		}
 		for _, typ := range used {
-			if typ != types.Typ[types.String] && typ != fault && !types.Identical(typ, node) {
+			basic := slices.Contains([]string{"string", "int", "bool"}, types.Default(typ).String())
+			if !basic && typ != fault && !types.Identical(typ, node) {
 				t.Errorf("%s uses %s", o, typ)
 			}
 		}

@@ -3,6 +3,7 @@ package mobile
 import (
 	"context"
 	"crypto/rand"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,10 +12,14 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
+	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/timezone"
 	"choir.example/internal/rpc/tunnel"
 	"choir.example/node"
+	"choir.example/privacy/seal"
 )
 
 // settings is the JSON configuration of an embedded node. Keys that also exist in node.yaml have
@@ -36,6 +41,31 @@ type settings struct {
 	Level    slog.Level  `json:"level"` // level of the log written to standard error
 
 	Personalise *bool `json:"personalise"`
+
+	Device  bool    `json:"device"`
+	Zone    string  `json:"zone"` // time zone of Hours
+	Key     []byte  `json:"key"`  // protects the data key; base64 in JSON
+	Replies replies `json:"replies"`
+}
+
+const (
+	keyBytes = 32
+	// keyWork is the scrypt work factor for the app's key. A random key needs no stretching.
+	keyWork = 1
+)
+
+// replies maps labels to texts. In JSON it is an object, or the path of a file as in node.yaml.
+type replies map[string]string
+
+func (r *replies) UnmarshalJSON(b []byte) error {
+	var path string
+	if json.Unmarshal(b, &path) != nil {
+		return json.Unmarshal(b, (*map[string]string)(r))
+	}
+	if path == "" {
+		return nil
+	}
+	return yamlfile.Read(path, (*map[string]string)(r))
 }
 
 func parseSettings(text string) (s settings, err error) {
@@ -45,6 +75,18 @@ func parseSettings(text string) (s settings, err error) {
 	}
 	if s.Models != nil && strings.Join(s.Models, "") == "" {
 		return s, errors.New("configuration: models is empty; omit it to serve all models")
+	}
+	if s.Key != nil && len(s.Key) != keyBytes {
+		return s, fmt.Errorf("configuration: key has %d bytes; expected %d random bytes in base64",
+			len(s.Key), keyBytes)
+	}
+	if s.Zone != "" {
+		if _, err := timezone.Load(s.Zone); err != nil {
+			return s, fmt.Errorf("configuration: zone is %.40q; %w", s.Zone, err)
+		}
+		if s.Hours != "" && !strings.Contains(s.Hours, " ") {
+			s.Hours += " " + s.Zone
+		}
 	}
 	return s, s.config().Validate()
 }
@@ -56,14 +98,34 @@ func (s settings) config() node.Config {
 	c.Name, c.Dir, c.Hours, c.Policy = s.Name, s.Dir, s.Hours, s.Policy
 	c.Variant, c.Models, c.ServeWorse = s.Variant, strings.Join(s.Models, ","), s.ServeWorse
 	c.Memory, c.RoundRows, c.Bandwidth = s.Memory, s.RoundRows, s.Bandwidth
-	c.Personalise = s.Personalise
+	c.Personalise, c.Device = s.Personalise, s.Device
 	c.Keep = time.Duration(s.KeepDays) * 24 * time.Hour
 	return c
 }
 
 func (s settings) deps() node.Deps {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: s.Level}))
-	return node.Deps{Log: log.With("node", s.Name), Dial: dial, Now: time.Now, Rand: rand.Reader}
+	return node.Deps{Log: log.With("node", s.Name), Dial: dial, Now: time.Now, Rand: rand.Reader,
+		Keys: s.openKeys, Replies: s.Replies}
+}
+
+// openingKeys prevents concurrent calls from creating different data keys in one directory.
+var openingKeys sync.Mutex
+
+func (s settings) openKeys(dir string) (*seal.Box, error) {
+	openingKeys.Lock()
+	defer openingKeys.Unlock()
+	how := seal.Unseal{Mode: seal.UnsealFile}
+	if s.Key != nil {
+		how = seal.Unseal{Mode: seal.UnsealPassphrase, Work: keyWork,
+			Secret: base64.StdEncoding.EncodeToString(s.Key)}
+	}
+	box, err := how.Open(dir, rand.Reader)
+	if errors.Is(err, seal.ErrPassphrase) || errors.Is(err, seal.ErrUnseal) {
+		return nil, withCode(CodeWrongKey, fmt.Errorf("configuration: key must be the one with which "+
+			"the directory was created, or absent if there was none: %w", err))
+	}
+	return box, err
 }
 
 func dial(ctx context.Context, address string) (net.Conn, error) {

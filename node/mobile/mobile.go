@@ -8,6 +8,12 @@
 //	err = n.TrainNow()
 //	prediction, err := n.Predict("purchase", `{"pages": 14}`)
 //
+// A device holds one person's rows, and uses the network only in Enrol, Work and Leave:
+//
+//	n, err := mobile.Open(`{"device": true, "dir": "/data/choir"}`)
+//	err = n.Enrol(token)      // if !n.Enrolled()
+//	result, err := n.Work(60) // while charging
+//
 // All functions and methods are safe for concurrent use. docs/how-to/embed.md lists the
 // configuration keys.
 package mobile
@@ -16,24 +22,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/node"
+	"choir.example/node/internal/erasure"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
 var (
-	// ErrNotEnrolled is returned by Open if the directory does not contain an enrolled node.
+	// ErrNotEnrolled is returned by Open if the directory does not contain an enrolled node. A
+	// device opens without one, and gets this error from Work.
 	ErrNotEnrolled = node.ErrNotEnrolled
 	// ErrClosed is returned if a node has been closed or was never opened.
 	ErrClosed = errors.New("the node is not open")
 )
 
-const enrolTimeout = time.Minute
+// networkTimeout limits Enrol and Leave.
+const networkTimeout = time.Minute
 
 // enrolling serialises calls to Enrol. Concurrent calls could otherwise generate different keys in
 // the same directory.
@@ -44,121 +54,200 @@ var enrolling sync.Mutex
 func Enrol(config, token string) error {
 	s, err := parseSettings(config)
 	if err != nil {
-		return err
+		return withCode(CodeInvalid, err)
 	}
+	return s.enrol(token)
+}
+
+func (s settings) enrol(token string) error {
 	t, err := seal.ParseToken(token)
 	if err != nil {
-		return err
+		return withCode(CodeToken, err)
 	}
 	enrolling.Lock()
 	defer enrolling.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), enrolTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), networkTimeout)
 	defer cancel()
-	return node.Enrol(ctx, s.config(), s.deps(), t)
+	return enrolmentError(node.Enrol(ctx, s.config(), s.deps(), t))
 }
 
 // Node is a running node. Create one with Open.
 type Node struct {
-	handler http.Handler
-	stop    context.CancelFunc
-	ended   chan struct{} // closed when Run has returned
-	err     error         // result of Run; valid once the `ended` channel is closed
+	settings settings
+	turns    turns
+	lapsed   atomic.Bool // Work has found that the node is no longer a member
 
-	// mu guards the `node` field. Close takes the write lock, and all other methods take the read
-	// lock.
-	mu   sync.RWMutex
-	node *node.Node // nil after Close, or if the Node was not created by Open
+	// mu guards the fields below. Calls hold the read lock while they use the instance.
+	mu      sync.RWMutex
+	current *instance // nil after Close, or if the Node was not created by Open
+
+	modeMu sync.Mutex       // serialises changes of mode, which also need the read lock
+	mode   func(*node.Node) // the last of Pause, TrainNow and Resume
 }
 
-// Open starts an enrolled node in the background. It does not need network access. As soon as it
-// returns, the node serves predictions from its stored releases.
+// Open starts a node in the background. It does not need network access. As soon as it returns, the
+// node serves predictions from its stored releases. Only a device can be opened before enrolment.
 func Open(config string) (*Node, error) {
 	s, err := parseSettings(config)
 	if err != nil {
-		return nil, err
+		return nil, withCode(CodeInvalid, err)
 	}
-	started, cfg, deps := make(chan struct{}), s.config(), s.deps()
-	deps.Observe.Started = func() { close(started) }
-	inner, err := node.New(cfg, deps)
-	if err != nil {
+	n := &Node{settings: s, mode: (*node.Node).Resume}
+	if s.Paused {
+		n.mode = (*node.Node).Pause
+	}
+	if n.current, err = s.open(n.mode, s.Device); err != nil {
 		return nil, err
 	}
 	if s.Memory != "" {
-		debug.SetMemoryLimit(cfg.SoftLimit())
+		debug.SetMemoryLimit(s.config().SoftLimit())
 	}
-	if s.Paused {
-		inner.Pause()
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	n := &Node{node: inner, handler: inner.Handler(), stop: stop, ended: make(chan struct{})}
-	go func() {
-		defer close(n.ended)
-		n.err = inner.Run(ctx)
-	}()
-	select {
-	case <-started:
-		return n, nil
-	case <-n.ended:
-		return nil, n.Close()
-	}
+	return n, nil
 }
 
-// Close waits for calls in progress, stops the node and unlocks its directory. If no coordinator
-// has sent a receipt for an update yet, the node sends that update again after the next Open.
+// Close interrupts Work, waits for other calls in progress, stops the node and unlocks its
+// directory. If no coordinator has sent a receipt for an update yet, the node sends that update
+// again after the next Open.
 func (n *Node) Close() error {
-	if n == nil {
+	return n.exclusively(func() error {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return n.closeInstance()
+	})
+}
+
+// closeInstance closes the directory. The caller must hold the write lock.
+func (n *Node) closeInstance() error {
+	in := n.current
+	if in == nil {
 		return ErrClosed
 	}
+	n.current = nil
+	return in.close()
+}
+
+// reopen calls change, and opens the directory again if that succeeds. Other calls wait meanwhile.
+// If the directory cannot be opened, the node is closed.
+func (n *Node) reopen(change func(*instance) error) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	inner := n.node
-	if inner == nil {
+	if n.current == nil {
 		return ErrClosed
 	}
-	n.node = nil
-	n.stop()
-	<-n.ended
-	return errors.Join(n.err, inner.Close())
+	if err := change(n.current); err != nil {
+		return err
+	}
+	closed := n.closeInstance()
+	if n.current, err = n.settings.open(n.mode, true); err != nil {
+		return errors.Join(closed, err)
+	}
+	return nil
 }
 
-// withNode calls f if the node is running, and prevents Close until f returns.
-func (n *Node) withNode(f func(*node.Node) error) error {
+func unchanged(*instance) error { return nil }
+
+// with calls f if the node is running, and prevents Close until f returns.
+func (n *Node) with(f func(*instance) error) error {
 	if n == nil {
 		return ErrClosed
 	}
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	if n.node == nil {
+	if n.current == nil {
 		return ErrClosed
 	}
 	select {
-	case <-n.ended:
-		return fmt.Errorf("the node has stopped; close it and open it again: %w", n.err)
+	case <-n.current.ended:
+		if err := n.current.err; err != nil { // nil while the node is leaving
+			return fmt.Errorf("the node has stopped; close it and open it again: %w", err)
+		}
 	default:
-		return f(n.node)
 	}
+	return f(n.current)
+}
+
+// Enrol is like the function Enrol, for an open node. A device whose membership has expired keeps
+// its name, rows and releases.
+func (n *Node) Enrol(token string) error {
+	return n.exclusively(func() error {
+		if err := n.with(func(*instance) error { return n.settings.enrol(token) }); err != nil {
+			return err
+		}
+		n.lapsed.Store(false)
+		return n.reopen(unchanged)
+	})
+}
+
+// Enrolled reports whether the node is open and enrolled. It does not use the network, so it
+// detects an expired membership only after Work has.
+func (n *Node) Enrolled() bool {
+	return n.with((*instance).checkEnrolled) == nil && !n.lapsed.Load()
+}
+
+// Erase destroys all rows and everything that the node has derived from them. It keeps the schemas,
+// the releases, the enrolment, and the records of what the node has already revealed. It needs no
+// network, and interrupts Work. After a crash, the next Open finishes the erasure.
+func (n *Node) Erase() error {
+	return n.exclusively(func() error {
+		return n.reopen(func(in *instance) error {
+			key, err := node.DataKey(n.settings.Dir, n.settings.openKeys)
+			if err != nil {
+				return err
+			}
+			return erasure.BeginWipe(n.settings.Dir, key, in.tables)
+		})
+	})
+}
+
+// Leave withdraws the node from its federation, and destroys its identity and models. It keeps the
+// rows; see Erase. A device can then enrol again under a new name. Leave interrupts Work. Without a
+// network, it fails with CodeOffline and changes nothing. It does nothing before enrolment.
+func (n *Node) Leave() error {
+	return n.exclusively(func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), networkTimeout)
+		defer cancel()
+		err := n.with(func(in *instance) error {
+			if in.node == nil {
+				return nil
+			}
+			return in.node.Leave(ctx, node.Leaving{KeepRows: true})
+		})
+		if err != nil {
+			return err
+		}
+		return n.reopen(unchanged)
+	})
 }
 
 // SetSchema creates the table named in a schema, or extends that table's schema. The schema is a
 // JSON object with the same keys as a schema file. Setting the same schema again has no effect.
 func (n *Node) SetSchema(schema string) error {
-	return n.withNode(func(inner *node.Node) error {
+	return n.with(func(in *instance) error {
 		s := &schemas.Schema{}
 		if err := decode(schema, s); err != nil {
-			return fmt.Errorf("schema: %w", err)
+			return withCode(CodeInvalid, fmt.Errorf("schema: %w", err))
 		}
 		s.Complete()
 		if err := s.Validate(); err != nil {
+			return withCode(CodeInvalid, err)
+		}
+		_, err := in.tables.SetSchema(s.Name, s)
+		if store.IsDiskFull(err) {
 			return err
 		}
-		_, err := inner.Tables().SetSchema(s.Name, s)
-		return err
+		return withCode(CodeInvalid, err)
 	})
 }
 
 // Pause stops training, including a task in progress, until TrainNow or Resume is called.
-// Everything else keeps running. See node.Node.Pause.
-func (n *Node) Pause() error { return n.apply((*node.Node).Pause) }
+// It also interrupts Work. Everything else keeps running. See node.Node.Pause.
+func (n *Node) Pause() error {
+	if err := n.apply((*node.Node).Pause); err != nil {
+		return err
+	}
+	n.turns.interruptWork()
+	return nil
+}
 
 // TrainNow marks the device as ready to train. The node notifies the coordinators immediately, and
 // accepts tasks regardless of its training hours until Pause or Resume is called.
@@ -168,6 +257,14 @@ func (n *Node) TrainNow() error { return n.apply((*node.Node).TrainNow) }
 // again.
 func (n *Node) Resume() error { return n.apply((*node.Node).Resume) }
 
-func (n *Node) apply(action func(*node.Node)) error {
-	return n.withNode(func(inner *node.Node) error { action(inner); return nil })
+func (n *Node) apply(mode func(*node.Node)) error {
+	return n.with(func(in *instance) error {
+		n.modeMu.Lock()
+		defer n.modeMu.Unlock()
+		n.mode = mode
+		if in.node != nil {
+			mode(in.node)
+		}
+		return nil
+	})
 }

@@ -32,7 +32,7 @@ func (n *Node) AddRows(table, rows, key string) (string, error) {
 func (n *Node) Predict(model, row string) (string, error) {
 	request, err := requestFor(row)
 	if err != nil {
-		return "", fmt.Errorf("row: %w", err)
+		return "", withCode(CodeInvalid, fmt.Errorf("row: %w", err))
 	}
 	return n.Infer(model, request)
 }
@@ -59,7 +59,8 @@ func (n *Node) Status() (string, error) {
 func (n *Node) post(kind, name, verb, body string, header http.Header) (string, error) {
 	// A name that is empty or consists only of dots and slashes cannot be used in a URL path.
 	if strings.Trim(name, "./") == "" {
-		return "", fmt.Errorf("invalid %s name %.40q; expected the name of a %[1]s", kind, name)
+		return "", withCode(CodeInvalid,
+			fmt.Errorf("invalid %s name %.40q; expected the name of a %[1]s", kind, name))
 	}
 	return n.request(http.MethodPost, "/v2/"+kind+"s/"+url.PathEscape(name)+"/"+verb, body, header)
 }
@@ -71,13 +72,21 @@ func (n *Node) request(method, path, body string, header http.Header) (string, e
 	}
 	r.Header = header
 	w := &responseRecorder{header: http.Header{}, code: http.StatusOK}
-	if err := n.withNode(func(*node.Node) error {
-		n.handler.ServeHTTP(w, r)
+	if err := n.with(func(in *instance) error {
+		in.handler.ServeHTTP(w, r)
 		return nil
 	}); err != nil {
 		return "", err
 	}
-	return w.result()
+	text, err := w.result()
+	switch {
+	case strings.HasSuffix(path, "/infer") &&
+		(w.code == http.StatusNotFound || w.code == http.StatusServiceUnavailable):
+		err = withCode(CodeNoModel, err)
+	case w.code < http.StatusInternalServerError:
+		err = withCode(CodeInvalid, err)
+	}
+	return text, err
 }
 
 // responseRecorder is an http.ResponseWriter that stores the response in memory.

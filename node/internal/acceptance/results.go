@@ -113,6 +113,17 @@ func openResults(dir string, box *seal.Box, log *slog.Logger) *results {
 	return w
 }
 
+// ForgetRows removes all that a stopped node's saved results say about its rows. It keeps the
+// settings that came with the served releases.
+func ForgetRows(dir string, box *seal.Box, log *slog.Logger) error {
+	w := openResults(dir, box, log)
+	for model, one := range w.byModel {
+		w.byModel[model] = savedResult{Result: Result{Model: model}, Job: one.Job, Basis: one.Basis,
+			Largest: one.Largest}
+	}
+	return w.file.WriteJSON(w.byModel)
+}
+
 func (w *results) get(model string) savedResult {
 	w.mu.Lock()
 	defer w.mu.Unlock()

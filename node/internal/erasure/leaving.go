@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/platform/shred"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
@@ -117,6 +118,9 @@ func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 	if !n.KeepRows {
 		keys, files = slices.Concat(rowKeys, keys), slices.Concat(rowFiles, files)
 	}
+	if device.IsName(n.Node) {
+		keys, files = withoutRecords(keys), withoutRecords(files)
+	}
 	err = errors.Join(destroyAll(dir, keys, shred.File), destroyAll(dir, files, os.RemoveAll))
 	if err != nil {
 		return n, err
@@ -126,6 +130,14 @@ func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 	}
 	n.Finished = true
 	return n, n.Write(dir)
+}
+
+// withoutRecords omits the files that record what a device has revealed, and the key that encrypts
+// them. The next device in the directory belongs to the same person, so the records bind it too.
+func withoutRecords(patterns []string) []string {
+	records := []string{"masks", "ledger", "estate", "sent.log", "keys/data.key", "keys/unseal.key"}
+	return slices.DeleteFunc(slices.Clone(patterns),
+		func(p string) bool { return slices.Contains(records, p) })
 }
 
 func destroyAll(dir string, patterns []string, destroy func(path string) error) (failed error) {

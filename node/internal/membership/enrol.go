@@ -2,6 +2,7 @@ package membership
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -32,13 +33,17 @@ type enrolment struct {
 
 // Enrol enrols a node in the token's federation. If the node is already enrolled, Enrol saves the
 // token for finding newer coordinators. See node.Enrol for when it is safe to repeat the call.
+// An empty name enrols a device.
 func Enrol(ctx context.Context, name string, token *seal.Token, deps Deps) error {
 	id, err := identity.Load(deps.Dir, deps.Box)
 	if err != nil {
 		return err
 	}
+	if err := identity.CheckKind(deps.Dir, id, name == ""); err != nil {
+		return err
+	}
 	if id != nil && len(id.Chain) > 0 {
-		return (&enrolment{id, token, deps}).updateToken(ctx, name)
+		return (&enrolment{id, token, deps}).updateToken(ctx, cmp.Or(name, id.Name))
 	}
 	if token.Role != seal.RoleNode {
 		return usererr.WithKind(fmt.Errorf("enrol %s: the token is for the role %s, not node: %w", name,
@@ -135,6 +140,9 @@ func (e *enrolment) enrol(ctx context.Context) error {
 	logged := ""
 	for wait := time.Second; ; wait = min(2*wait, 30*time.Second) {
 		absent, err := e.enrolOnce(ctx)
+		if absent && !isRefusal(err) {
+			err = usererr.WithKind(err, ErrOffline)
+		}
 		switch {
 		case err == nil || isRefusal(err) || ctx.Err() != nil:
 			return err

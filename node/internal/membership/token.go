@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"choir.example/internal/protocol/device"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
@@ -47,6 +48,9 @@ func (e *enrolment) updateToken(ctx context.Context, name string) error {
 			return err
 		}
 	}
+	if device.IsName(e.id.Name) {
+		return e.rejoinDevice(ctx, d)
+	}
 	if !d.needsEnrolment(ctx) {
 		e.deps.Log.Info("this node is already enrolled; the token is used only to find newer " +
 			"coordinators")
@@ -86,17 +90,30 @@ func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool
 // include the node. If the join token has expired, needsEnrolment checks only the certificate and
 // contacts no coordinator.
 func (d *discovery) needsEnrolment(ctx context.Context) bool {
-	deps := d.deps
-	if d.token.Check(deps.Now()) != nil {
-		return d.id.NeedsReenrolment(deps.Now())
+	if d.token.Check(d.deps.Now()) != nil {
+		return d.id.NeedsReenrolment(d.deps.Now())
 	}
-	probe := *d.id
+	return errors.Is(d.checkStanding(ctx), ErrLapsed) || d.id.NeedsReenrolment(d.deps.Now())
+}
+
+// rejoinDevice enrols a device again if its membership has lapsed. An app reads no log, so every
+// failure is an error.
+func (e *enrolment) rejoinDevice(ctx context.Context, d *discovery) error {
+	if err := d.checkStanding(ctx); !errors.Is(err, ErrLapsed) {
+		return err
+	}
+	return e.join(ctx)
+}
+
+// checkStanding is like Member.CheckStanding, but asks the coordinators of the join token.
+func (d *discovery) checkStanding(ctx context.Context) error {
+	deps, probe := d.deps, *d.id
 	probe.Addresses, probe.Roster = d.token.Addresses, nil
 	c := transport.New(&probe, transport.Options{Log: deps.Log, Dial: deps.Dial, Now: deps.Now})
-	why := c.CheckExclusion(ctx, transport.CallTimeout)
+	why := checkStanding(ctx, d.id.Name, c, deps.Now)
 	if d.id.Clock.IsSuspect() && c.Handshakes() > 0 &&
 		d.search(ctx, d.token.Addresses, defaultTimeout).clockMoved {
-		why = c.CheckExclusion(ctx, transport.CallTimeout)
+		why = checkStanding(ctx, d.id.Name, c, deps.Now)
 	}
-	return errors.Is(why, transport.ErrEnrolmentLost) || d.id.NeedsReenrolment(deps.Now())
+	return why
 }

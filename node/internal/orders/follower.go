@@ -121,6 +121,18 @@ func (f *Follower) Inquire() {
 	}
 }
 
+// HasWork reports whether an announced order has yet to be executed, or a confirmation to be sent.
+func (f *Follower) HasWork() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, e := range f.verified.entries {
+		if e.Answer != nil && !e.Sent {
+			return true
+		}
+	}
+	return hasUnknownOrder(f.known(), f.announced)
+}
+
 func (f *Follower) signal() {
 	select {
 	case f.wake <- struct{}{}:

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/reasons"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
@@ -132,6 +133,10 @@ func (plainGuard) settle(
 // ProtectsRows reports whether the node's rows are protected, either by its policy or because it
 // has participated in a private or masked job. If they are, the node must reveal nothing about the
 // rows in its reports or in its reasons for declining tasks. This applies to every job and model.
+// A device's rows are always protected.
 func (w *Trainer) ProtectsRows() bool {
+	if device.IsName(w.Name) {
+		return true
+	}
 	return w.Policy.Protects() || w.Ledger.ProtectsRows() || w.Policy.Masks().On || w.Records.Any()
 }
