@@ -112,7 +112,8 @@ func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 	if err != nil {
 		return nil, err
 	}
-	u.Sparse, u.Coded, u.Bits = c.a.Sparse, c.a.Adaptive, c.learner.shape().Bits
+	shape := c.a.ShapeIn(w.Round)
+	u.Sparse, u.Coded, u.Bits = shape.Sparse, shape.Coded, shape.Bits
 	return u, nil
 }
 

@@ -17,13 +17,13 @@ func (u *Update) Bytes() int {
 	f, scalars := u.format(), canon.Writer{}
 	f.writeScalars(&scalars, u)
 	n := intLen(u.Weight) + uintLen(len(u.Vectors)) + len(scalars.Buf)
-	for _, v := range u.Vectors {
+	for i, v := range u.Vectors {
 		switch {
 		case f.coded:
 			n += uintLen(len(v)) + entropy.Size(v)
 		case f.sparse:
-			runs, values := encodeRuns(v)
-			n += uintLen(len(v)) + intsLen(runs) + f.valuesLen(values)
+			runs, values := u.runs(i)
+			n += uintLen(u.length(i)) + intsLen(runs) + f.valuesLen(values)
 		default:
 			n += f.valuesLen(v)
 		}

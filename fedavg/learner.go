@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/encoding/sparse"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
@@ -52,7 +53,17 @@ func (a *Algorithm) Counts(round uint64) bool { return a.tally(round) != nil }
 func (a *Algorithm) ShapeIn(round uint64) Shape {
 	s := a.learner(round).shape()
 	s.Sparse, s.Coded = a.Sparse, a.Adaptive
+	if a.SparseCounts(round) {
+		s.Sparse, s.Coded = true, false
+	}
 	return s
+}
+
+// SparseCounts reports whether nodes hold and send only their non-zero counts in the given training
+// round; see Update.Support. Devices do so for item pairs.
+func (a *Algorithm) SparseCounts(round uint64) bool {
+	_, can := a.tally(round).(family.SparseTally)
+	return can && a.devices && !mechanism.MasksOf(a.Privacy).On
 }
 
 // gradientLearner implements ordinary training rounds, using the algorithm's strategy and robust
@@ -86,16 +97,22 @@ func (t tallyLearner) changed(*Client) []model.Range { return []model.Range{{To:
 
 func (t tallyLearner) clientUpdate(c *Client, w *Work) (_ *Update, err error) {
 	var vector []int32
-	if w.Source != nil {
+	var support *sparse.Support
+	switch {
+	case c.a.SparseCounts(w.Round):
+		counts := sparse.New(t.Len())
+		err = t.Tally.(family.SparseTally).CountInto(counts, w.Global, w.X, w.Y, w.Source)
+		vector, support = counts.Values()
+	case w.Source != nil:
 		vector, err = t.ContributeFrom(w.Global, w.Source, w.Cache)
-	} else {
+	default:
 		vector, err = t.Contribute(w.Global, w.X, w.Y, w.Cache)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("compute counts: %w", err)
 	}
 	c.saturated = 0
-	return &Update{Vectors: [][]int32{vector}, Weight: 1}, nil
+	return &Update{Vectors: [][]int32{vector}, Support: support, Weight: 1}, nil
 }
 
 func (t tallyLearner) serverUpdate(global []float32, _ [][]float32, c Counted) ([]float32, error) {

@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/protocol/device"
 	"choir.example/model"
 	"choir.example/model/codec"
 )
@@ -111,7 +112,7 @@ func (p *Payload) Encode() []byte {
 	f.write(&w)
 	w.Uint(versionFor(p.Cut, p.Evaluations))
 	intcodec.WriteHeader(&w, intcodec.Header(p.Header), p.Weight)
-	f.writeVectors(&w, p.Vectors)
+	f.writeVectors(&w, &p.Update)
 	f.writeScalars(&w, &p.Update)
 	f.writeEvaluations(&w, p.Evaluations)
 	f.writeTrailer(&w, p.Cut, p.Evaluations)
@@ -126,14 +127,17 @@ func (p *Payload) Encode() []byte {
 // have several valid encodings.
 //
 // The result shares no memory with b. DecodePayload does not validate the shape, so call Check on
-// the result.
+// the result. It does not expand a device's sparse vector; see Update.Support.
 func DecodePayload(b []byte) (*Payload, error) {
-	return decodePayload(b, decodeLimits{maxCoordinates, maxCoordinates, MaxParts})
+	return decodePayload(b, decodeLimits{maxCoordinates, maxCoordinates, MaxParts}, true)
 }
 
 // Decode is like DecodePayload, but for untrusted input. Sparse, packed and entropy-coded integers
-// can expand greatly when decoded, so Decode limits their number to what the shape needs.
-func (s Shape) Decode(b []byte) (*Payload, error) { return decodePayload(b, s.decodeLimits()) }
+// can expand greatly when decoded, so Decode limits their number to what the shape needs. It
+// always returns whole vectors.
+func (s Shape) Decode(b []byte) (*Payload, error) {
+	return decodePayload(b, s.decodeLimits(), false)
+}
 
 // decodeLimits limits the decoded size of a payload in formats where a few bytes can expand to many
 // integers.
@@ -143,9 +147,9 @@ func (s Shape) decodeLimits() decodeLimits {
 	return decodeLimits{int(s.coordinates()), s.Scalars, s.Evaluations}
 }
 
-func decodePayload(b []byte, maxN decodeLimits) (*Payload, error) {
+func decodePayload(b []byte, maxN decodeLimits, compact bool) (*Payload, error) {
 	return readPayload(canon.NewReader(b), maxN, func(r *canon.Reader, f wireFormat, p *Payload) {
-		p.Vectors = f.readVectors(r, maxN.coordinates)
+		f.readVectors(r, &p.Update, maxN.coordinates, compact && device.IsName(p.Node))
 	})
 }
 

@@ -62,7 +62,10 @@ func (u *Update) Check(s Shape) error {
 		return err
 	}
 	for i, v := range u.Vectors {
-		if err := checkVector(v, s.Vectors[i], s.maxMagnitude(), s.ClipSquared); err != nil {
+		if n := u.length(i); n != s.Vectors[i] {
+			return fmt.Errorf("vector %d: length is %d; expected %d", i, n, s.Vectors[i])
+		}
+		if err := checkVector(v, s.maxMagnitude(), s.ClipSquared); err != nil {
 			return fmt.Errorf("vector %d: %w", i, err)
 		}
 	}
@@ -144,10 +147,7 @@ func (u *Update) checkFormat(s Shape) error {
 // maxMagnitude returns the maximum magnitude of a coordinate.
 func (s Shape) maxMagnitude() int32 { return codec.Grid{Bits: s.Bits}.Limit() }
 
-func checkVector(v []int32, length int, limit int32, clipSquared int64) error {
-	if len(v) != length {
-		return fmt.Errorf("length is %d; expected %d", len(v), length)
-	}
+func checkVector(v []int32, limit int32, clipSquared int64) error {
 	if int64(1)<<(entropy.Width(v)-1) > int64(limit) {
 		if i := slices.IndexFunc(v, func(q int32) bool { return q > limit || q < -limit }); i >= 0 {
 			return fmt.Errorf("coordinate %d: %s", i, outOfRangeError(v[i], limit))

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/sparse"
 )
 
 // A sparse vector is encoded as its length, its run lengths and its non-zero values. Runs of zeros
@@ -30,33 +31,72 @@ func encodeRuns(v []int32) (runs, values []int32) {
 	}
 }
 
-func (f wireFormat) writeSparse(w *canon.Writer, v []int32) {
-	runs, values := encodeRuns(v)
-	w.Uint(uint64(len(v)))
+// runs returns the run lengths and the non-zero values of vector i.
+func (u *Update) runs(i int) (runs, values []int32) {
+	if u.Support == nil {
+		return encodeRuns(u.Vectors[i])
+	}
+	var end int32 // of the latest run
+	for k, at := range u.Support.Indexes {
+		x := u.Vectors[i][k]
+		if x == 0 {
+			continue
+		}
+		if at > end || runs == nil {
+			runs = append(runs, at-end, 0)
+		}
+		runs[len(runs)-1]++
+		values, end = append(values, x), at+1
+	}
+	return runs, values
+}
+
+func (f wireFormat) writeSparse(w *canon.Writer, u *Update, i int) {
+	runs, values := u.runs(i)
+	w.Uint(uint64(u.length(i)))
 	writeInts(w, runs)
 	f.writeValues(w, values)
 }
 
-// readSparse reads a vector of at most maxN coordinates written by writeSparse.
-func (f wireFormat) readSparse(r *canon.Reader, maxN int) []int32 {
+// readRuns reads a vector of at most maxN coordinates written by writeSparse.
+func (f wireFormat) readRuns(r *canon.Reader, maxN int) (_ int, runs, values []int32) {
 	length := r.Uint()
 	if length > uint64(maxN) {
 		r.Fail("a sparse vector has %d coordinates; expected at most %d", length, maxN)
 	}
-	runs, values := readInts[int32](r), f.readValues(r, maxN)
+	runs, values = readInts[int32](r), f.readValues(r, maxN)
 	if !validRuns(int64(length), runs, values) {
 		r.Fail("the run-length encoding of a sparse vector is inconsistent with the vector's length " +
 			"and values")
 	}
 	if r.Err() != nil {
-		return nil
+		return 0, nil, nil
 	}
+	return int(length), runs, values
+}
+
+// readSparse is like readRuns, but returns the whole vector.
+func (f wireFormat) readSparse(r *canon.Reader, maxN int) []int32 {
+	length, runs, values := f.readRuns(r, maxN)
 	v := make([]int32, length)
 	for rest := v; len(runs) > 0; runs = runs[2:] {
 		copy(rest[runs[0]:], values[:runs[1]])
 		rest, values = rest[runs[0]+runs[1]:], values[runs[1]:]
 	}
 	return v
+}
+
+// readSupport is like readRuns, but returns the non-zero values and their positions.
+func (f wireFormat) readSupport(r *canon.Reader, maxN int) ([]int32, *sparse.Support) {
+	length, runs, values := f.readRuns(r, maxN)
+	indexes := make([]int32, 0, len(values))
+	for at := int32(0); len(runs) > 0; runs = runs[2:] {
+		at += runs[0]
+		for range runs[1] {
+			indexes, at = append(indexes, at), at+1
+		}
+	}
+	return values, &sparse.Support{Len: length, Indexes: indexes}
 }
 
 // validRuns reports whether runs and values are a possible result of encodeRuns for a vector of the

@@ -100,10 +100,10 @@ func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 		cut.Coordinates < 0 {
 		return fmt.Errorf("subtract update: the update is not in the sum")
 	}
-	for i, v := range u.Vectors {
-		if len(v) != len(s.Vectors[i]) {
+	for i := range u.Vectors {
+		if u.length(i) != len(s.Vectors[i]) {
 			return fmt.Errorf("add update: vector %d has length %d; expected %d",
-				i, len(v), len(s.Vectors[i]))
+				i, u.length(i), len(s.Vectors[i]))
 		}
 	}
 	for i := range u.Evaluations {
@@ -120,6 +120,12 @@ func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 		factor = int32(sign)
 	}
 	for i, v := range u.Vectors {
+		if u.Support != nil {
+			for k, at := range u.Support.Indexes {
+				s.Vectors[i][at] += int64(factor) * int64(v[k])
+			}
+			continue
+		}
 		if parts == nil {
 			kernel.AddScaled(s.Vectors[i], v, factor)
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/encoding/sparse"
 	"choir.example/model"
 )
 
@@ -41,6 +42,9 @@ type Header struct {
 	// and the cohort.
 	Plan  [32]byte
 	Model [32]byte // blob id of the global model; zero in a statistics round
+	// Salt is a secret that keeps readers of the log from testing a guess against the payload's
+	// digest. It is encoded only if Node is a device.
+	Salt [32]byte
 }
 
 // Update is one node's contribution to a round, quantised to integers.
@@ -48,6 +52,10 @@ type Update struct {
 	// Vectors holds the quantised delta, followed by any extra vectors that the strategy sends.
 	// Each coordinate is within ±MaxQ.
 	Vectors [][]int32
+	// Support is nil except in a device's sparse update. Vectors then has one element, which holds
+	// only the coordinates that Support lists. They may be zero. Such an update is always encoded in
+	// the sparse format.
+	Support *sparse.Support
 	Scalars []int64 // sums over the node's examples (statistics), each within ±Weight·MaxQ
 	Weight  int64   // number of examples that the update represents, in [1, Shape.WeightCap]
 	// Evaluations holds the node's evaluation results. In a training round, they are for the model
@@ -97,7 +105,15 @@ func lengths[T any](vectors [][]T) (n int64) {
 	return n
 }
 
-// Clone returns a copy that shares no memory with u.
+// length returns the number of coordinates of vector i, including those that Support omits.
+func (u *Update) length(i int) int {
+	if u.Support != nil {
+		return u.Support.Len
+	}
+	return len(u.Vectors[i])
+}
+
+// Clone returns a copy that shares no mutable memory with u.
 func (u *Update) Clone() *Update {
 	c := *u
 	c.Vectors = slices.Clone(u.Vectors)

@@ -18,6 +18,9 @@ type wireFormat struct {
 // format returns the wire format that the update's fields select. It uses bit packing only if all
 // coordinates fit in u.Bits bits and the result is shorter than whole bytes.
 func (u *Update) format() wireFormat {
+	if u.Support != nil {
+		return wireFormat{sparse: true}
+	}
 	if u.Coded {
 		return wireFormat{coded: true}
 	}
@@ -79,15 +82,16 @@ func readFormat(r *canon.Reader) (f wireFormat) {
 	return f
 }
 
-func (f wireFormat) writeVectors(w *canon.Writer, vs [][]int32) {
+func (f wireFormat) writeVectors(w *canon.Writer, u *Update) {
+	vs := u.Vectors
 	if f == (wireFormat{}) {
 		writeVectors(w, vs)
 		return
 	}
 	w.Uint(uint64(len(vs)))
-	for _, v := range vs {
+	for i, v := range vs {
 		if f.sparse {
-			f.writeSparse(w, v)
+			f.writeSparse(w, u, i)
 		} else {
 			f.writeValues(w, v)
 		}
@@ -96,16 +100,20 @@ func (f wireFormat) writeVectors(w *canon.Writer, vs [][]int32) {
 
 // readVectors reads vectors written by writeVectors. In the sparse, bit-packed and entropy-coded
 // formats, it accepts at most maxN coordinates in total.
-func (f wireFormat) readVectors(r *canon.Reader, maxN int) (vs [][]int32) {
-	for n := readParts(r); len(vs) < n && r.Err() == nil; {
-		read := f.readValues
-		if f.sparse {
-			read = f.readSparse
+// If `compact` is true, a single sparse vector is not expanded; see Update.Support.
+func (f wireFormat) readVectors(r *canon.Reader, u *Update, maxN int, compact bool) {
+	for n := readParts(r); len(u.Vectors) < n && r.Err() == nil; {
+		var v []int32
+		switch {
+		case !f.sparse:
+			v = f.readValues(r, maxN)
+		case compact && n == 1 && f.bits == 0:
+			v, u.Support = f.readSupport(r, maxN)
+		default:
+			v = f.readSparse(r, maxN)
 		}
-		v := read(r, maxN)
-		vs, maxN = append(vs, v), max(0, maxN-len(v))
+		u.Vectors, maxN = append(u.Vectors, v), max(0, maxN-len(v))
 	}
-	return vs
 }
 
 // writeValues writes a count and the coordinates, which are entropy-coded, bit-packed or in whole

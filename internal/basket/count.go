@@ -5,6 +5,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"choir.example/internal/encoding/sparse"
 )
 
 const (
@@ -34,21 +36,26 @@ func triangle(n int) int { return n * (n + 1) / 2 }
 // Count returns the node's vector for a round. The previous round's model m says which items are
 // frequent, so the first round counts no pairs.
 func (l *Log) Count(m Model) []int32 {
-	vector, held := make([]int32, CountsLen(m.ids())), l.holdout()
-	customers, recent, frequent, rare := sections(vector, m.ids())
-	sets := l.itemSets(held)
-	for _, items := range sets {
-		for _, item := range items {
-			customers[item] = min(customers[item]+1, MaxCount)
-		}
-	}
-	l.countPopularity(recent, held)
-	m.countPairs(frequent, rare, sets)
+	vector := make([]int32, CountsLen(m.ids()))
+	l.CountInto(sparse.Dense(vector), m)
 	return vector
 }
 
-func (l *Log) countPopularity(counts []int32, held holdout) {
-	recent, newest := make([]float64, len(counts)), 0.0
+// CountInto writes the result of Count to a vector of zeros.
+func (l *Log) CountInto(vector *sparse.Builder, m Model) {
+	held := l.holdout()
+	sets := l.itemSets(held)
+	for _, items := range sets {
+		for _, item := range items {
+			vector.Add(int(item), 1, MaxCount)
+		}
+	}
+	l.countPopularity(vector, m.ids(), held)
+	m.countPairs(vector, sets)
+}
+
+func (l *Log) countPopularity(vector *sparse.Builder, ids int, held holdout) {
+	recent, newest := make([]float64, ids), 0.0
 	for customer, b := range l.baskets {
 		weight := decay(l.calendar.age(b.time()), sharedHalfLife)
 		for _, n := range b.lines[b.from:] {
@@ -58,7 +65,9 @@ func (l *Log) countPopularity(counts []int32, held holdout) {
 		}
 	}
 	for item, weight := range recent {
-		counts[item] = int32(min(math.Round(popularityUnit*weight*inverse(newest)), MaxCount))
+		if weight > 0 {
+			vector.Set(ids+item, int32(min(math.Round(popularityUnit*weight*inverse(newest)), MaxCount)))
+		}
 	}
 }
 
@@ -82,7 +91,7 @@ func (l *Log) itemSets(held holdout) (sets [][]int32) {
 	return sets
 }
 
-func (m Model) countPairs(frequent []int32, rare sketch, sets [][]int32) {
+func (m Model) countPairs(vector *sparse.Builder, sets [][]int32) {
 	rank := slices.Repeat([]int{-1}, m.ids())
 	for i, item := range m.frequent() {
 		rank[item] = i
@@ -97,12 +106,14 @@ func (m Model) countPairs(frequent []int32, rare sketch, sets [][]int32) {
 		}
 		slices.Sort(ranks)
 		for i, a := range ranks {
-			row := frequent[triangle(a):]
+			row := 2*m.ids() + triangle(a)
 			for _, b := range ranks[:i+1] {
-				row[b] = min(row[b]+1, MaxCount)
+				vector.Add(row+b, 1, MaxCount)
 			}
 		}
 	}
+	length := sketchLen(m.ids())
+	rare := sketch{vector, CountsLen(m.ids()) - length, length}
 	for _, p := range m.rarePairs(sets, rank, rare.capacity()) {
 		rare.add(p.pair)
 	}

@@ -1,12 +1,17 @@
 package basket
 
+import "choir.example/internal/encoding/sparse"
+
 // sketch holds sparse pair counts in a vector of fixed length. The sum of several sketches is the
 // sketch of the summed counts, so it works under secure aggregation. It is an invertible Bloom
 // lookup table (Goodrich and Mitzenmacher, 2011) over a prime field.
 //
 // A pair adds (count, count·a, count·b, count·checksum) to one cell in each third of the table. A
 // cell with a single pair reveals it, and subtracting that pair uncovers others.
-type sketch []int32
+type sketch struct {
+	vector         *sparse.Builder
+	offset, length int // the part of the vector that holds the sketch
+}
 
 // pair counts the customers who bought both items. a is less than b.
 type pair struct{ a, b, count int32 }
@@ -29,7 +34,7 @@ func sketchLen(ids int) int {
 
 // capacity returns how many pairs all nodes together may add. Decoding works up to 0.81 pairs per
 // cell. The margin is for nodes that missed the first round.
-func (s sketch) capacity() int { return len(s) / cellLen * 3 / 5 }
+func (s sketch) capacity() int { return s.length / cellLen * 3 / 5 }
 
 // hash returns the i-th hash of the pair's items.
 func (p pair) hash(i int) uint64 { return mix(p.key() + uint64(i+1)*0x9e3779b97f4a7c15) }
@@ -45,11 +50,12 @@ func (p pair) checksum() int32 { return int32(p.hash(cellsPerPair) % prime) }
 
 // add adds a pair, and returns the offsets of its cells.
 func (s sketch) add(p pair) (cells [cellsPerPair]int) {
-	third := len(s) / cellLen / cellsPerPair
+	third := s.length / cellLen / cellsPerPair
 	for i := range cells {
 		cells[i] = cellLen * (i*third + int(p.hash(i)%uint64(third)))
 		for k, x := range [cellLen]int32{1, p.a, p.b, p.checksum()} {
-			s[cells[i]+k] = (s[cells[i]+k] + multiply(p.count, x)) % prime
+			at := s.offset + cells[i] + k
+			s.vector.Set(at, (s.vector.At(at)+multiply(p.count, x))%prime)
 		}
 	}
 	return cells
@@ -58,7 +64,8 @@ func (s sketch) add(p pair) (cells [cellsPerPair]int) {
 // decodeSketch returns the pairs in a sum of sketches. If the sum is overloaded or malformed, it
 // returns only some of them.
 func decodeSketch(sum []int64, ids int) (pairs []pair) {
-	s := make(sketch, len(sum))
+	s := make([]int32, len(sum))
+	rest := sketch{sparse.Dense(s), 0, len(s)}
 	for i, x := range sum {
 		s[i] = int32(max(x, 0) % prime)
 	}
@@ -74,7 +81,7 @@ func decodeSketch(sum []int64, ids int) (pairs []pair) {
 			scale := reciprocal(cell[0])
 			p := pair{multiply(cell[1], scale), multiply(cell[2], scale), cell[0]}
 			if 0 < p.a && p.a < p.b && int(p.b) < ids && multiply(cell[3], scale) == p.checksum() {
-				changed := s.add(pair{p.a, p.b, prime - p.count})
+				changed := rest.add(pair{p.a, p.b, prime - p.count})
 				pairs, pending = append(pairs, p), append(pending, changed[:]...)
 			}
 		}

@@ -263,5 +263,8 @@ func shapeOf(p *fedavg.Payload) fedavg.Shape {
 	for _, v := range p.Vectors {
 		s.Vectors = append(s.Vectors, len(v))
 	}
+	if p.Support != nil {
+		s.Vectors[0] = p.Support.Len
+	}
 	return s
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/protocol/device"
 )
 
 // Header identifies the federation, job, round, attempt and node that an update belongs to. It has
@@ -17,6 +18,7 @@ type Header struct {
 	Attempt      uint32
 	Node         string
 	Plan, Model  [32]byte
+	Salt         [32]byte // encoded only if Node is a device
 }
 
 // WriteHeader writes a header and an update's weight.
@@ -28,6 +30,9 @@ func WriteHeader(w *canon.Writer, h Header, weight int64) {
 	w.String(h.Node)
 	w.Fixed(h.Plan[:])
 	w.Fixed(h.Model[:])
+	if device.IsName(h.Node) {
+		w.Fixed(h.Salt[:])
+	}
 	w.Int(weight)
 }
 
@@ -41,5 +46,8 @@ func ReadHeader(r *canon.Reader) (h Header, weight int64) {
 	h.Attempt, h.Node = uint32(attempt), r.String()
 	copy(h.Plan[:], r.Fixed(32))
 	copy(h.Model[:], r.Fixed(32))
+	if device.IsName(h.Node) {
+		copy(h.Salt[:], r.Fixed(32))
+	}
 	return h, r.Int()
 }

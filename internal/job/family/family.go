@@ -10,6 +10,7 @@ package family
 import (
 	"math/rand/v2"
 
+	"choir.example/internal/encoding/sparse"
 	"choir.example/internal/job/capability"
 )
 
@@ -67,6 +68,14 @@ type Tally interface {
 	// The result must be bit-identical on every processor. Advance must tolerate any sum, because
 	// nodes may be Byzantine.
 	Advance(params []float32, sum []int64)
+}
+
+// SparseTally is an optional interface of a Tally whose vector is almost all zeros on a node with
+// few examples.
+type SparseTally interface {
+	// CountInto writes the result of ContributeFrom to a vector of zeros. If `from` is nil, it writes
+	// the result of Contribute for x and y.
+	CountInto(vector *sparse.Builder, params, x, y []float32, from Source) error
 }
 
 // RoundInRun returns the 1-based position of a training round within its run. `began` is the number

@@ -42,9 +42,23 @@ func hasTrait(a *fedavg.Algorithm, t capability.Traits) bool {
 	return family.Part(a.Network.Family()).Has(t)
 }
 
+// sparseCountsBytes is the allowance for one copy of a device's counts. Two copies have room for
+// about 200,000 distinct pairs, which takes at least 40,000 purchases.
+const sparseCountsBytes = 4 << 20
+
 // Node returns the bytes that a node needs for a training round. Rounds are numbered from 1.
 func Node(a *fedavg.Algorithm, round uint64) int64 {
 	s := sizesOf(a, round)
+	if a.SparseCounts(round) {
+		s.update = min(s.update, sparseCountsBytes)
+	}
+	return nodeBytes(a, s)
+}
+
+// Local returns the bytes that a node needs to train a local model, whose counts are always dense.
+func Local(a *fedavg.Algorithm) int64 { return nodeBytes(a, sizesOf(a, 1)) }
+
+func nodeBytes(a *fedavg.Algorithm, s sizes) int64 {
 	// While a node sends its update, two copies exist at a time: first the quantised update and the
 	// signed payload, then the payload and its encrypted envelope.
 	sending := 2 * s.update

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/sparse"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
@@ -78,11 +79,19 @@ func (basketTally) Contribute(_, _, _ []float32, _ *family.Cache) ([]int32, erro
 func (t basketTally) ContributeFrom(
 	params []float32, from family.Source, _ *family.Cache,
 ) ([]int32, error) {
+	vector := make([]int32, t.Len())
+	return vector, t.CountInto(sparse.Dense(vector), params, nil, nil, from)
+}
+
+func (t basketTally) CountInto(
+	vector *sparse.Builder, params, _, _ []float32, from family.Source,
+) error {
 	source, ok := from.(basket.Source)
 	if !ok {
-		return nil, basket.ErrNeedsLog
+		return basket.ErrNeedsLog
 	}
-	return source.Log.Count(basket.View(params, t.ids)), nil
+	source.Log.CountInto(vector, basket.View(params, t.ids))
+	return nil
 }
 
 func (t basketTally) Advance(params []float32, sum []int64) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/encoding/sparse"
 	"choir.example/internal/job/family"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
@@ -54,58 +55,52 @@ func (p pairTally) Examples(table []int32) (examples int64) {
 // items that followed item i. Row 0 counts how often each item appears in y. The tables of several
 // nodes can be summed exactly.
 func (p pairTally) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, error) {
-	width := len(p.positionWeights)
-	if len(y) == 0 {
-		return nil, flat.ErrEmpty
-	}
-	if len(x) != len(y)*width {
-		return nil, fmt.Errorf("got %d input values and %d targets; expected %d values and 1 target "+
-			"per example", len(x), len(y),
-			width)
-	}
 	table := make([]int32, p.Len())
-	if err := p.count(table, 0, x, y); err != nil {
-		return nil, err
-	}
-	return table, nil
+	return table, p.CountInto(sparse.Dense(table), nil, x, y, nil)
 }
 
 func (p pairTally) ContributeFrom(
 	_ []float32, from family.Source, _ *family.Cache,
 ) ([]int32, error) {
-	if from.Len() == 0 {
-		return nil, flat.ErrEmpty
+	table := make([]int32, p.Len())
+	return table, p.CountInto(sparse.Dense(table), nil, nil, nil, from)
+}
+
+func (p pairTally) CountInto(table *sparse.Builder, _, x, y []float32, from family.Source) error {
+	counted, width := 0, len(p.positionWeights)
+	switch {
+	case from != nil && from.Len() > 0:
+		return family.EachChunk(from, width, family.ChunkRows(width), func(x, y []float32) error {
+			counted += len(y)
+			return p.count(table, counted-len(y), x, y)
+		})
+	case from != nil || len(y) == 0:
+		return flat.ErrEmpty
+	case len(x) != len(y)*width:
+		return fmt.Errorf("got %d input values and %d targets; expected %d values and 1 target "+
+			"per example", len(x), len(y), width)
 	}
-	table, counted, width := make([]int32, p.Len()), 0, len(p.positionWeights)
-	err := family.EachChunk(from, width, family.ChunkRows(width), func(x, y []float32) error {
-		counted += len(y)
-		return p.count(table, counted-len(y), x, y)
-	})
-	if err != nil {
-		return nil, err
-	}
-	return table, nil
+	return p.count(table, 0, x, y)
 }
 
 // count adds the item pairs of the examples to the co-occurrence table. `first` is the number of
 // the first example, for use in error messages.
-func (p pairTally) count(table []int32, first int, x, y []float32) error {
+func (p pairTally) count(table *sparse.Builder, first int, x, y []float32) error {
 	items, width := p.items, len(p.positionWeights)
-	add := func(at int, weight int32) { table[at] = min(table[at]+weight, maxPair) }
 	for i, target := range y {
 		if nn.ID(target, items) < 0 || target != float32(int(target)) {
 			return fmt.Errorf("example %d: the target is %v; expected a class from 0 to %d: %w",
 				first+i, target,
 				items-1, nn.ErrTarget)
 		}
-		add(int(target), 1)
+		table.Add(int(target), 1, maxPair)
 		for back, weight := range pairWeights[:min(width, len(pairWeights))] {
 			v := x[(i+1)*width-1-back]
 			if item := nn.ID(v, items); item < 0 {
 				return fmt.Errorf("example %d: the item is %v; expected 0 to %d: %w",
 					first+i, v, items-1, nn.ErrID)
 			} else if item > 0 {
-				add(item*items+int(target), weight)
+				table.Add(item*items+int(target), weight, maxPair)
 			}
 		}
 	}
