@@ -218,9 +218,11 @@ func (u *blobKeeper) checkComplete() error {
 	// Garbage collection may have deleted a blob during the scan. Read the state again, and ignore
 	// blobs that are no longer needed.
 	if len(missing) > 0 {
-		live := liveBlobs(u.replica.State())
-		missing = slices.DeleteFunc(missing,
-			func(id state.Digest) bool { return !slices.Contains(live, id) })
+		live := map[state.Digest]bool{}
+		for _, id := range liveBlobs(u.replica.State()) {
+			live[id] = true
+		}
+		missing = slices.DeleteFunc(missing, func(id state.Digest) bool { return !live[id] })
 	}
 	u.inventory.mu.Lock()
 	defer u.inventory.mu.Unlock()

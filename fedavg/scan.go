@@ -31,6 +31,7 @@ func (s *Sum) AddFrom(shape Shape, r io.Reader, size int64) (*Payload, error) {
 	if err != nil {
 		return p, err
 	}
+	s.AddSalt(p.Salt)
 	return p, s.withoutVectors(func() error { return s.Add(&p.Update) })
 }
 

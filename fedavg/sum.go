@@ -3,6 +3,7 @@ package fedavg
 import (
 	"cmp"
 	"crypto/sha256"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"hash"
@@ -41,6 +42,9 @@ type Sum struct {
 	// example.
 	Evaluated []int64
 	Cut       Cut // number of coordinates that the updates clamped to the grid's range
+	// Salt is the XOR of the payloads' salts (see Header.Salt), and is zero unless they come from
+	// devices. It is secret as long as one of them is. It enters the digest but not the encoding.
+	Salt [32]byte
 
 	// summed is true if vectors are added without being multiplied by the update's weight (see
 	// Shape.Summed).
@@ -190,8 +194,12 @@ func (s *Sum) Merge(o *Sum) error {
 	s.Cut.add(o.Cut, 1)
 	s.Weight += o.Weight
 	s.Count += o.Count
+	s.AddSalt(o.Salt)
 	return nil
 }
+
+// AddSalt adds the salt of a payload whose update is in the sum.
+func (s *Sum) AddSalt(salt [32]byte) { subtle.XORBytes(s.Salt[:], s.Salt[:], salt[:]) }
 
 // CutMillionths returns the fraction of coordinates that were outside the grid's range, in parts
 // per million, among the updates that report this count. The result is rounded up, so 0 means that
@@ -373,14 +381,18 @@ func allWithin(v []int64, bound int64) bool {
 	return true
 }
 
-// Digest returns the SHA-256 hash of a domain separation string followed by the sum's encoding.
+// Digest returns the SHA-256 hash of a domain separation string followed by the sum's encoding,
+// and by its salt if it has one.
 func (s *Sum) Digest() [32]byte {
 	h := SumHash()
 	_, _ = s.WriteTo(h) // writing to a hash never fails
+	if s.Salt != [32]byte{} {
+		h.Write(s.Salt[:])
+	}
 	return [32]byte(h.Sum(nil))
 }
 
-// DigestOf is like Sum.Digest for a sum that is already encoded.
+// DigestOf is like Sum.Digest for an unsalted sum that is already encoded.
 func DigestOf(encoded []byte) [32]byte { return digest(domainSum, encoded) }
 
 const domainSum = "choir/sum/v1"

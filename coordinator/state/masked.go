@@ -51,7 +51,7 @@ type countingRules interface {
 
 func (t *transition) countingRules(j *Job, r *Round, spec *choirv1.JobSpec) countingRules {
 	if r.Masks == nil {
-		return plainRules{r, spec.MinimumCohort}
+		return plainRules{r, spec.MinimumCohort, j.Declared().Devices}
 	}
 	return maskedRules{t, j, r, spec}
 }
@@ -60,6 +60,7 @@ func (t *transition) countingRules(j *Job, r *Round, spec *choirv1.JobSpec) coun
 type plainRules struct {
 	r       *Round
 	minimum uint32
+	devices bool // a batch of devices has no sum of its own
 }
 
 func (plainRules) accept(Batch) error { return nil }
@@ -83,7 +84,7 @@ func (p plainRules) close(c *choirv1.CloseRound) error {
 	if len(c.Counted)+len(c.Sets) > 0 {
 		return fmt.Errorf("%w: groups are not allowed in an unmasked round", ErrFormat)
 	}
-	if len(p.r.Batches) == 1 && p.r.Sum != p.r.Batches[0].Sum {
+	if len(p.r.Batches) == 1 && !p.devices && p.r.Sum != p.r.Batches[0].Sum {
 		return fmt.Errorf("%w: sum %v differs from the sum of the round's only batch", ErrFormat, p.r.Sum)
 	}
 	return nil

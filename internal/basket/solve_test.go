@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"choir.example/internal/encoding/sparse"
 )
 
 func emptyModel(ids int) Model { return View(make([]float32, Size(ids, Width(ids))), ids) }
@@ -107,13 +109,14 @@ func TestSumOfFullSketchesDecodes(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
 	sum, want, got := make([]int64, sketchLen(ids)), map[uint64]int32{}, map[uint64]int32{}
 	for range nodes {
-		s := make(sketch, len(sum))
+		cells := make([]int32, len(sum))
+		s := sketch{sparse.Dense(cells), 0, len(cells)}
 		for range s.capacity() / nodes {
 			p := pair{1 + rng.Int32N(200), 1000 + rng.Int32N(600), 1 + rng.Int32N(1000)}
 			s.add(p)
 			want[p.key()] += p.count
 		}
-		for i, x := range s {
+		for i, x := range cells {
 			sum[i] += int64(x)
 		}
 	}
@@ -139,6 +142,13 @@ func TestRareItemsGetNeighboursAcrossNodes(t *testing.T) {
 		logs = append(logs, logOf(s, sales))
 	}
 	m := Fit(logs...)
+	dense, onDevice := logs[0].Count(m), sparse.New(CountsLen(m.ids()))
+	logs[0].CountInto(onDevice, m)
+	for i, want := range dense {
+		if onDevice.At(i) != want {
+			t.Fatalf("sparse count %d is %d, want %d", i, onDevice.At(i), want)
+		}
+	}
 	if m.weight(rare, rare+1) <= 0 || m.weight(rare+1, rare) <= 0 || m.weight(rare+2, rare+3) != 0 {
 		t.Errorf("a pair of three customers has weight %v, and one of two has %v",
 			m.weight(rare, rare+1), m.weight(rare+2, rare+3))

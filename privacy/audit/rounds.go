@@ -391,7 +391,8 @@ func (h *history) charge(r *Charged) error {
 
 // close checks a RoundClosed record against the batches of updates that the round accepted. The log
 // holds only the digests of sums, and digests cannot be added. The round's sum is therefore checked
-// only if the round has a single batch and does not use secure aggregation.
+// only if the round has a single batch and does not use secure aggregation. A batch of devices has
+// no sum of its own.
 func (h *history) close(r *RoundClosed) error {
 	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseCharged)
 	if err != nil {
@@ -403,7 +404,7 @@ func (h *history) close(r *RoundClosed) error {
 	if a.added != nil && a.added.Partial {
 		return j.closePartial(r)
 	}
-	if len(a.batches) == 1 && a.masks == nil && r.Sum != a.sum {
+	if len(a.batches) == 1 && a.masks == nil && !j.terms.forDevices() && r.Sum != a.sum {
 		return fmt.Errorf("round %d of job %s closed with a sum that differs from the sum of its "+
 			"only batch",
 			r.Round, r.Job)

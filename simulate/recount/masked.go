@@ -86,6 +86,8 @@ func (k *Collector) expectedSum(
 		for _, h := range held {
 			if i := slices.Index(members[g], h.Receipt.Node); i >= 0 {
 				survivors = survivors.With(i)
+				head, _, _ := updatecodec.ReadHeader(h.Payload) // Collector.sum has checked it
+				total.AddSalt(head.Salt)
 			}
 		}
 		if confirmed := r.confirmed.Survivors[g]; uint64(survivors) != confirmed {

@@ -251,6 +251,7 @@ func sumPayloads(held []Held) (*fedavg.Sum, error) {
 				}
 			}
 		}
+		sum.AddSalt(p.Salt)
 		if err := sum.Add(&p.Update); err != nil {
 			return nil, err
 		}

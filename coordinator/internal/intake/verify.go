@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -127,6 +128,8 @@ func (u openedUpdate) checkRound(
 		return refuse(audit.ReasonReplay, "the update was computed for a different round plan")
 	case p.Model != r.Start():
 		return refuse(audit.ReasonReplay, "the update was not computed from the round's starting model")
+	case device.IsName(node) && p.Salt == [32]byte{}:
+		return refuse(audit.ReasonEncoding, "the update of a device must have a salt")
 	case u.invalid != nil:
 		return refuse(audit.ReasonShape, "%w", u.invalid)
 	}

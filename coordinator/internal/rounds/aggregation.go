@@ -2,6 +2,7 @@ package rounds
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -70,6 +71,25 @@ func (a leaderAttempt) current() *state.Round {
 func (a leaderAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
 	c.Key, c.Mechanism, c.Term = a.key(), a.declared.Protection.Noise, a.initial.Term
 	return a.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_Charge{Charge: c}})
+}
+
+// transferLeadership hands over leadership if this coordinator cannot decrypt the round's secret
+// shares, or the updates of its devices. It chooses a reachable coordinator that has one of
+// the round's decryption keys. If there is none, it does nothing.
+func (a leaderAttempt) transferLeadership(ctx context.Context, r *state.Round) error {
+	s := a.Replica.State()
+	if a.CanDecrypt(s, r) {
+		return nil
+	}
+	for _, k := range s.RoundKeys(r) {
+		v, _ := s.Coordinator(k.Coordinator)
+		if _, alive := a.Peers.Applied(ctx, v); alive {
+			return errors.Join(fmt.Errorf("%s must become the leader, because it can decrypt the "+
+				"round's data", v.Name),
+				a.Replica.TransferLeadership(ctx, v))
+		}
+	}
+	return nil
 }
 
 // tooFewError returns the error that abandons an attempt with fewer nodes than the minimum cohort.

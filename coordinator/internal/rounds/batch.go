@@ -2,12 +2,15 @@ package rounds
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"io"
 
 	"choir.example/coordinator/internal/intake"
+	"choir.example/coordinator/state"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 )
 
@@ -20,7 +23,7 @@ import (
 //   - batchPartial holds the exact sum of the updates. It is not usable if the algorithm needs
 //     individual updates. For masked updates, it is always the smallest format.
 //   - batchPayloads holds the individual payloads. It is used only if neither of the other formats
-//     is usable.
+//     is usable, and for devices; see defersSum.
 //
 // Sums and payloads are encrypted to the epoch keys of the voting coordinators. Only those
 // coordinators can decrypt them, and only until the keys are destroyed.
@@ -29,6 +32,24 @@ const (
 	batchPartial   = 2
 	batchPayloads  = 3
 )
+
+// defersSum reports whether a batch with this node's update is summed only when the round is merged.
+// Devices arrive one by one, and a sum can be thousands of times larger than a sparse update.
+//
+// Such a batch always has the format batchPayloads. The merge needs each payload's salt, and could
+// not verify the envelope of a device that has expired since.
+func defersSum(node string) bool { return device.IsName(node) }
+
+// deferredDigest takes the place of the sum's digest in a batch that is not summed. It depends only
+// on the updates' digests, which are salted.
+func deferredDigest(updates []*intake.Update) state.Digest {
+	h := sha256.New()
+	h.Write([]byte("choir/batch/v1"))
+	for _, u := range updates {
+		h.Write(u.Digest[:])
+	}
+	return state.Digest(h.Sum(nil))
+}
 
 // batchBody streams the content of a batch to a writer. Its write function may be called more than
 // once.

@@ -50,7 +50,7 @@ func (c checkIn) collect(ctx context.Context) error {
 		if r.Count > count {
 			lastUpdate, count = now, r.Count
 		}
-		switch why := whyAdmissionEnds(s, j, now); {
+		switch why := whyAdmissionEnds(s, j, r, now); {
 		case why != "":
 			return &uncountedError{abandonError: &abandonError{reasons.Plain(why)}, waits: true}
 		case j.State != state.JobRunning: // a pause keeps the updates, and restarts the timers
@@ -73,14 +73,24 @@ func (c checkIn) collect(ctx context.Context) error {
 	}
 }
 
+// combine needs a leader that was a coordinator when the round opened, which may be days ago.
+func (c checkIn) combine(ctx context.Context) (*roundUpdates, error) {
+	if err := c.transferLeadership(ctx, c.current()); err != nil {
+		return nil, err
+	}
+	return c.plainAggregation.combine(ctx)
+}
+
 // whyAdmissionEnds returns the reason why a job's open round must be given up, or "". Rounds of
 // shops finish first, but a round of devices may take days.
-func whyAdmissionEnds(s *state.State, j *state.Job, now time.Time) string {
+func whyAdmissionEnds(s *state.State, j *state.Job, r *state.Round, now time.Time) string {
 	switch why := s.WhyUnapproved(j, now); {
 	case j.Stopping:
 		return "the job was stopped"
 	case why != "":
 		return fmt.Sprintf("the job %s", why)
+	case len(s.RoundKeys(r)) == 0:
+		return "every coordinator that could decrypt the round's updates was removed"
 	case j.Update.Binds():
 		return "an update narrows the job's terms"
 	}

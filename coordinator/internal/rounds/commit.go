@@ -30,6 +30,13 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead pr
 	}
 	batch = slices.SortedFunc(slices.Values(batch),
 		func(a, b *intake.Update) int { return strings.Compare(a.Node, b.Node) })
+	if defersSum(batch[0].Node) {
+		return k.withoutDuplicates(batch, func(batch []*intake.Update) error {
+			_, err := k.propose(ctx, batch, deferredDigest(batch),
+				func(to []string) batchBody { return payloadsBody(batch, to) })
+			return err
+		})
+	}
 	sums := &k.rounds.PartialSums
 	if ahead.sum == nil {
 		ahead.sum = sums.empty(k.key, k.adder)
@@ -42,17 +49,33 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead pr
 			sums.Add(k.key, id, kept)
 		}
 	}()
+	return k.withoutDuplicates(batch, func(batch []*intake.Update) error {
+		if err := k.sumBatch(ctx, kept.Sum, ahead.remaining(batch)); err != nil {
+			return err
+		}
+		digest, size := updatecodec.Digest(kept.Sum)
+		blob, err := k.propose(ctx, batch, digest,
+			func(to []string) batchBody { return newBatchBody(batch, kept.Sum, size, k.keepEach, to) })
+		if err != nil {
+			kept.Sum.Clear()
+			ahead.added = nil
+		} else if !k.keepEach {
+			id, kept.Digest = blob, digest
+		}
+		return err
+	})
+}
+
+// withoutDuplicates calls propose with the batch, and again with the rest of it whenever the log
+// already has an update from some of its nodes.
+func (k *Collector) withoutDuplicates(
+	batch []*intake.Update, propose func([]*intake.Update) error,
+) error {
 	for len(batch) > 0 {
 		if !k.isOpen() {
 			return k.staleError()
 		}
-		if err := k.sumBatch(ctx, kept.Sum, ahead.remaining(batch)); err != nil {
-			return err
-		}
-		blob, digest, err := k.propose(ctx, batch, kept.Sum)
-		if err == nil && !k.keepEach {
-			id, kept.Digest = blob, digest
-		}
+		err := propose(batch)
 		twice, ok := errors.AsType[*state.DuplicateError](err)
 		if !ok {
 			return err
@@ -64,8 +87,6 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead pr
 			}
 			return counted
 		})
-		kept.Sum.Clear()
-		ahead.added = nil
 	}
 	return nil
 }
@@ -111,22 +132,20 @@ func (k *Collector) checkEquivocation(u *intake.Update) {
 }
 
 // propose stores and proposes one batch, retrying until the outcome is known. It returns the
-// batch's blob ID and the digest of its sum.
+// batch's blob ID.
 func (k *Collector) propose(
-	ctx context.Context, batch []*intake.Update, sum updatecodec.Sum,
-) (id, digest state.Digest, err error) {
-	digest, size := updatecodec.Digest(sum)
+	ctx context.Context, batch []*intake.Update, digest state.Digest,
+	encode func(recipients []string) batchBody,
+) (id state.Digest, err error) {
 	s := k.rounds.Replica.State()
 	r := k.key.In(s)
 	if r == nil || r.Over() {
-		return id, digest, k.staleError()
+		return id, k.staleError()
 	}
-	body := newBatchBody(batch, sum, size, k.keepEach, recipients(s, r))
-	cmd := &choirv1.AcceptBatch{
-		Key:    k.key.Key(),
-		Weight: sum.Weight(), Coordinator: k.rounds.Name, Sum: digest[:],
-	}
+	body := encode(recipients(s, r))
+	cmd := &choirv1.AcceptBatch{Key: k.key.Key(), Coordinator: k.rounds.Name, Sum: digest[:]}
 	for _, u := range batch {
+		cmd.Weight += u.Weight
 		cmd.Accepted = append(cmd.Accepted,
 			&choirv1.Accepted{Node: u.Node, Update: u.Digest[:], Weight: u.Weight})
 	}
@@ -145,7 +164,7 @@ func (k *Collector) propose(
 		cmd.Batch = id[:]
 		return k.accept(ctx, cmd)
 	})
-	return id, digest, errors.Join(err, unreadable)
+	return id, errors.Join(err, unreadable)
 }
 
 // store stores a batch on a majority of the coordinators and returns its blob ID.

@@ -170,7 +170,10 @@ func readBarePayload(
 // It checks that they are exactly the updates that the Raft log lists for the batch. If memory
 // allows, it also sums the batch separately and checks that sum against the digest in the Raft log.
 func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) error {
-	into, missing := m.sumFor(), slices.Clone(b.Nodes)
+	into, missing, summed := m.sum, slices.Clone(b.Nodes), !defersSum(b.Nodes[0])
+	if summed {
+		into = m.sumFor()
+	}
 	for n := r.Len(1); n > 0; n-- {
 		size := int64(r.Len(1))
 		if r.Err() != nil {
@@ -189,7 +192,7 @@ func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) e
 	if err := r.Close(); err != nil || len(missing) > 0 {
 		return cmp.Or(err, errSumMismatch)
 	}
-	if into.Count() == int64(len(b.Nodes)) {
+	if summed && into.Count() == int64(len(b.Nodes)) {
 		if digest, _ := updatecodec.Digest(into); digest != b.Sum {
 			return errSumMismatch
 		}

@@ -35,7 +35,7 @@ func (k *Collector) presumNext(ctx context.Context, h *presum) bool {
 		next = append(next, k.pending[i])
 	}
 	k.mu.Unlock()
-	if next == nil || h.stuck || !updatecodec.IsPlain(k.adder) {
+	if next == nil || h.stuck || !updatecodec.IsPlain(k.adder) || defersSum(next[0].Node) {
 		return false
 	}
 	if h.sum == nil {

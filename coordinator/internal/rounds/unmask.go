@@ -103,25 +103,6 @@ func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUp
 	return &u.all, nil
 }
 
-// transferLeadership hands over leadership if this coordinator cannot decrypt the round's secret
-// shares, and therefore cannot unmask the sum. It chooses a reachable coordinator that has one of
-// the round's decryption keys. If there is none, it does nothing.
-func (m maskedAggregation) transferLeadership(ctx context.Context, r *state.Round) error {
-	s := m.Replica.State()
-	if m.CanDecrypt(s, r) {
-		return nil
-	}
-	for _, k := range s.RoundKeys(r) {
-		v, _ := s.Coordinator(k.Coordinator)
-		if _, alive := m.Peers.Applied(ctx, v); alive {
-			return errors.Join(fmt.Errorf("%s must become the leader, because it can decrypt the "+
-				"round's shares", v.Name),
-				m.Replica.TransferLeadership(ctx, v))
-		}
-	}
-	return nil
-}
-
 // wait unmasks further groups as their members' secret shares arrive. It returns once the unmasked
 // groups contain at least a minimum cohort of updates, or once that has become impossible. It also
 // returns if the job ends or is being stopped.

@@ -2,6 +2,7 @@ package updatecodec
 
 import (
 	"context"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"io"
@@ -101,6 +102,7 @@ func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payl
 	var sum *secagg.Sum
 	if into != nil {
 		sum = &into.sum
+		subtle.XORBytes(into.salt[:], into.salt[:], p.Salt[:])
 	}
 	err = m.View(group).ScanInput(member, r, sum)
 	if err == nil && r.More() {
@@ -137,6 +139,7 @@ func (m *Masked) Unmask(
 	if err != nil {
 		return nil, invalid, fmt.Errorf("%w: %w", secagg.ErrBadSum, err)
 	}
+	sum.Salt = masked.salt
 	return sum, invalid, nil
 }
 
@@ -149,6 +152,9 @@ func inputOf(total *secagg.Total) secagg.Input {
 
 // maskedSum is a sum of masked updates of one group.
 type maskedSum struct {
+	// salt is that of the unmasked sum. Only AddFrom changes it, because the batches of devices are
+	// never stored or cached as sums.
+	salt  [32]byte
 	adder *Masked
 	group int // index of the updates' group; valid only if the sum is not empty
 	sum   secagg.Sum
@@ -217,7 +223,7 @@ func (s *maskedSum) WriteTo(w io.Writer) (int64, error) {
 
 func (s *maskedSum) Clear() {
 	s.sum.Reset()
-	s.sets = nil
+	s.sets, s.salt = nil, [32]byte{}
 }
 
 func (s *maskedSum) Count() int64 { return int64(s.sum.Members().Len()) }

@@ -318,7 +318,7 @@ func (e *Evaluator) trainLocal(ctx context.Context, name string) error {
 		return err
 	}
 	// Reserve memory for training and for one predictor.
-	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2
+	need := footprint.Local(job.Algorithm) + footprint.Evaluation(job.Algorithm)/2
 	short := e.Examples.CheckModel(need, 0)
 	if short != nil {
 		need = 0

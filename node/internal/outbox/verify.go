@@ -1,11 +1,14 @@
 package outbox
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/protocol/device"
 	"choir.example/node/internal/identity"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -35,7 +38,18 @@ func headerOf(t *choirv1.Task, id *identity.Identity) (fedavg.Header, error) {
 	}
 	copy(h.Plan[:], t.Plan)
 	copy(h.Model[:], t.Model)
+	if device.IsName(h.Node) {
+		h.Salt = saltOf(h, id.Key)
+	}
 	return h, nil
+}
+
+// saltOf derives a device's salt for one attempt from its private key. A random salt would turn an
+// update that is computed again into a second, conflicting one.
+func saltOf(h fedavg.Header, privateKey []byte) [32]byte {
+	mac := hmac.New(sha256.New, privateKey)
+	fmt.Fprintf(mac, "choir/salt/v1 %q %q %d %d %x", h.Cluster, h.Job, h.Round, h.Attempt, h.Plan)
+	return [32]byte(mac.Sum(nil))
 }
 
 // Recipients verifies the epoch keys in a task and returns the recipients to which an update must
