@@ -67,7 +67,7 @@ const (
 func Builtins() []Builtin {
 	all := slices.Concat(quickBuiltins(), regionBuiltins(), bankingBuiltins(), shopBuiltins(),
 		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), quantisationBuiltins(),
-		robustBuiltins())
+		robustBuiltins(), deviceBuiltins())
 	slices.SortStableFunc(all, func(a, b Builtin) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }

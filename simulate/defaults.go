@@ -17,7 +17,7 @@ import (
 func Resolve(x Experiment, cfg RunConfig) (Experiment, error) {
 	t := newEmptyTrial(x, cfg)
 	err := t.exp.check()
-	if err == nil && (x.infersArchitecture() || x.Architecture.Name == model.TreesName) {
+	if err == nil && (x.usesSchemaDefaults() || x.Architecture.Name == model.TreesName) {
 		err = t.load()
 	}
 	if err == nil {
@@ -36,6 +36,9 @@ func (x *Experiment) infersArchitecture() bool {
 	return reflect.DeepEqual(x.Architecture, model.Architecture{}) && x.Recommend == ""
 }
 
+// usesSchemaDefaults reports whether the experiment gets a job's defaults for its schema.
+func (x *Experiment) usesSchemaDefaults() bool { return x.infersArchitecture() || x.forDevices() }
+
 // applyDefaults fills in the default settings that the experiment needs. It leaves other settings
 // empty, because snapshots and run directories identify an experiment by its settings. The default
 // "personalise: true" does not affect that identity, so it may be filled in even if it is not
@@ -43,7 +46,7 @@ func (x *Experiment) infersArchitecture() bool {
 func (t *trial) applyDefaults() (err error) {
 	x := t.exp
 	var schema *schemas.Schema
-	if x.infersArchitecture() {
+	if x.usesSchemaDefaults() {
 		schema = t.data.Schema
 	}
 	if t.data != nil {
@@ -59,6 +62,8 @@ func (t *trial) applyDefaults() (err error) {
 	if t.stop, err = d.StopEarly.Rule(); err != nil {
 		return err
 	}
+	t.stop.Pooled = x.forDevices()
+	t.jobGoal, t.minValidationRows = int(d.Goal), int(d.MinimumValidationRows)
 	x.Architecture.LeafRows = d.Architecture.LeafRows
 	stopsByDefault := x.StopEarly.MinGain == 0 && t.stop.MinGain > 0
 	if schema != nil || stopsByDefault {

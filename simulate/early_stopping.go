@@ -110,13 +110,32 @@ func (t *trial) setUpValidator() (err error) {
 func (t *trial) validate(
 	ctx context.Context, made uint64, params []float32, round int,
 ) (_ stopping.Point, blind bool, err error) {
-	v, labelTask := t.validator, t.task()
+	v := t.validator
 	if v.sampler == nil {
 		if v.sampler, err = newCohortSampler(t); err != nil {
 			return stopping.Point{}, false, err
 		}
 	}
-	nodes, p := v.sampler.round(round).counted(), t.predictor(ctx, params, serverIndex)
+	return t.validateOn(ctx, made, params, v.sampler.round(round).counted())
+}
+
+// validateFinal evaluates a model as a job's evaluation round does.
+func (t *trial) validateFinal(
+	ctx context.Context, made uint64, params []float32,
+) (p stopping.Point, err error) {
+	if round := t.result.Rounds + 1; t.exp.forDevices() {
+		p, _, err = t.validateOn(ctx, made, params, t.finalEvaluators(round))
+	} else {
+		p, _, err = t.validate(ctx, made, params, round)
+	}
+	return p, err
+}
+
+// validateOn is like validate, but the given nodes evaluate the model.
+func (t *trial) validateOn(
+	ctx context.Context, made uint64, params []float32, nodes []participant,
+) (_ stopping.Point, blind bool, err error) {
+	v, labelTask, p := t.validator, t.task(), t.predictor(ctx, params, serverIndex)
 	each := make([]model.Evaluation, len(nodes))
 	var g errgroup.Group
 	g.SetLimit(t.cfg.Workers)
@@ -158,10 +177,10 @@ func (t *trial) compareRound(ctx context.Context, round int, params []float32) (
 	// Early stopping would otherwise treat it as a round without improvement.
 	if v.Blind {
 		v.Curve = v.Curve[:n-1]
-	} else if n > 0 && v.Curve[n-1].Examples > 0 {
-		switch better, comparable := t.stop.Compare(t.task(), v.Curve[n-1], v.Best); {
+	} else if latest, ok := t.stop.Latest(v.Curve); ok {
+		switch better, comparable := t.stop.Compare(t.task(), latest, v.Best); {
 		case better:
-			v.Best, v.Models.Best, v.Worse = v.Curve[n-1], v.Models.Last, 0
+			v.Best, v.Models.Best, v.Worse = latest, v.Models.Last, 0
 		case comparable:
 			v.Worse++
 		}
@@ -189,18 +208,23 @@ func toValidation(p stopping.Point) Validation {
 
 // selectFinalModel chooses the run's final model. With "release: best", it evaluates the best
 // earlier model again and uses it if it beats the last model.
-func (t *trial) selectFinalModel(ctx context.Context) error {
+func (t *trial) selectFinalModel(ctx context.Context) (err error) {
 	v, r := t.validator, t.result
 	if v == nil || len(v.Curve) == 0 {
 		return nil
 	}
 	chosen := v.Curve[len(v.Curve)-1]
+	if t.exp.forDevices() {
+		if chosen, err = t.validateFinal(ctx, chosen.Round, v.Models.Last); err != nil {
+			return err
+		}
+	}
 	if t.exp.Release == job.ReleaseBest && v.Best.Round > 0 {
-		best, _, err := t.validate(ctx, v.Best.Round, v.Models.Best, r.Rounds+1)
+		best, err := t.validateFinal(ctx, v.Best.Round, v.Models.Best)
 		if err != nil {
 			return err
 		}
-		if t.stop.Better(t.task(), best, chosen) {
+		if t.stop.Replaces(t.task(), best, chosen) {
 			chosen, t.lastModel, r.ModelDigest = best, v.Models.Best, paramsDigest(v.Models.Best)
 			if r.Final, err = t.evaluate(ctx, int(chosen.Round), t.lastModel); err != nil {
 				return err
@@ -211,7 +235,7 @@ func (t *trial) selectFinalModel(ctx context.Context) error {
 	if chosen.Examples > 0 {
 		r.Validated = new(toValidation(chosen))
 	}
-	trend, evidence := stopping.TrendOf(t.task(), v.Curve)
+	trend, evidence := stopping.TrendOf(t.task(), t.stop.Pools(v.Curve))
 	if note := trend.Note(evidence, "increase rounds"); note != "" &&
 		(trend != stopping.Improving || r.Rounds == t.rounds) {
 		r.Notes = append(r.Notes, note)

@@ -22,6 +22,8 @@ type Experiment struct {
 	Data      dataset.DataSettings `json:"data" yaml:"data"`
 	Partition partition.Settings   `json:"partition" yaml:"partition"`
 	Fleet     FleetSettings        `json:"fleet" yaml:"fleet"`
+	// Set to "devices" for the defaults and rules of a device job, such as 20 nodes per round.
+	Population string `json:"population,omitempty" yaml:"population"`
 
 	Architecture model.Architecture      `json:"architecture" yaml:"architecture"`
 	Inputs       string                  `json:"inputs,omitempty" yaml:"inputs"`

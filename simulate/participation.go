@@ -211,7 +211,7 @@ func (c *cohortSampler) sampleNext() {
 	t := c.trial
 	m := participation{number: c.last.number + 1, begin: c.last.end}
 	names := c.available(m.begin)
-	goal := min(t.cohortSize, len(names))
+	goal := min(t.cohortSizeIn(m.number), len(names))
 	seed := t.seed(m.number)
 	want := overSelected(goal, t.exp.Fleet.OverSelection, len(names))
 	drawn := c.selector.cohort(m.number, seed, names, want)

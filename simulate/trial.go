@@ -68,6 +68,9 @@ type trial struct {
 
 	diffSizes diffSizes
 
+	// The defaults of a device job's goal and minimum_validation_rows; 0 for other jobs.
+	jobGoal, minValidationRows int
+
 	// Statistics of the current round:
 	sent       atomic.Int64 // total size of the updates, in bytes
 	saturated  atomic.Int64 // number of update coordinates outside the quantisation range
@@ -94,7 +97,7 @@ func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	for _, step := range []func() error{t.check, t.load, t.applyDefaults, t.makeFeatures,
 		t.partitionData,
 		t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setUpAggregator, t.reserveExamples,
-		t.setUpValidator,
+		t.checkPopulation, t.setUpValidator,
 		func() error { return t.privacy.runStatisticsRound() }, t.setUpAttack,
 		t.setCohortSize, t.setUpSampler, t.countUpdates} {
 		if err := step(); err != nil {
@@ -233,6 +236,10 @@ func (t *trial) partitionData() (err error) {
 			return err
 		}
 	}
+	t.suggestDevices()
+	if err := t.sampleStatistics(); err != nil {
+		return err
+	}
 	return t.distortTest(p)
 }
 
@@ -249,7 +256,7 @@ func (t *trial) setCohortSize() error {
 		return setting.At("cohort.nodes",
 			fmt.Errorf("cohort: nodes is %d and share is %v; set only one of them", c.Nodes, c.Share))
 	}
-	t.cohortSize = fleet
+	t.cohortSize = t.defaultCohortSize()
 	if c.Nodes > 0 {
 		t.cohortSize = c.Nodes
 	} else if c.Share > 0 {

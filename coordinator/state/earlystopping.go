@@ -32,6 +32,9 @@ type Best struct {
 	// Sets holds the model's loss on each fixed set, keyed by the name of the set's first node. It
 	// is nil for jobs without fixed sets.
 	Sets map[string]stopping.SetLoss `json:",omitempty"`
+
+	// Pool is set only for device jobs. It evaluates the pool of rounds that ended with this model.
+	Pool stopping.Point `json:",omitzero"`
 }
 
 // lossesOf returns the loss on each fixed set of a round, keyed by the set's first node. It returns
@@ -90,9 +93,16 @@ func comparesRounds(spec *choirv1.JobSpec) bool {
 	return spec.Patience > 0 || jobspec.ReleasesBest(spec)
 }
 
-// stopRule returns the rule by which the round's evaluations are compared.
-func (r *Round) stopRule(spec *choirv1.JobSpec) stopping.Rule {
+// stopRule returns the job's early stopping rule.
+func (j *Job) stopRule(spec *choirv1.JobSpec) stopping.Rule {
 	rule := jobspec.StopRule(spec)
+	rule.Pooled = j.Declared().Devices
+	return rule
+}
+
+// stopRule returns the rule by which the round's evaluations are compared.
+func (r *Round) stopRule(j *Job, spec *choirv1.JobSpec) stopping.Rule {
+	rule := j.stopRule(spec)
 	rule.TrustsAnyAUC = !protocol.LossNearChance.In(r.Protocol)
 	return rule
 }
@@ -115,7 +125,17 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetE
 	latest, best := e.point(labelTask, j.Trained), j.Best.Evaluation.point(labelTask, j.Best.Round)
 	best.Rarest = j.Best.Rarest
 	latest.Sets, best.Sets = lossesOf(r, sets), j.Best.Sets
-	better, comparable := r.stopRule(spec).Compare(labelTask, latest, best)
+	rule := r.stopRule(j, spec)
+	if rule.Pooled {
+		run := slices.DeleteFunc(j.curve(labelTask),
+			func(p stopping.Point) bool { return p.Round <= j.Began })
+		pool, complete := rule.Latest(run)
+		if !complete {
+			return
+		}
+		latest, best = pool, j.Best.Pool
+	}
+	better, comparable := rule.Compare(labelTask, latest, best)
 	if !comparable {
 		return
 	}
@@ -127,6 +147,9 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetE
 	j.Best = Best{Round: j.Trained, Model: r.Model, Evaluation: e, Since: j.Best.Since, Sets: latest.Sets}
 	if spec.MinGainPpm > 0 {
 		j.Best.Rarest = latest.Rarest
+	}
+	if rule.Pooled {
+		j.Best.Pool = latest
 	}
 }
 
@@ -152,16 +175,16 @@ func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 // A run of a recurring job may start from the served model. In that case, copies of the served
 // model's evaluation are prepended to the run's learning curve, as a baseline for the first rounds.
 // A run that brings no gain can then stop after spec.Patience rounds. Without the copies, it would
-// need twice as many rounds.
+// need twice as many rounds. Devices evaluate the served model on too few rows for a baseline.
 func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	labelTask := j.task()
-	curve := j.curve(labelTask)
+	curve, rule := j.curve(labelTask), j.stopRule(spec)
 	if j.Began > 0 && !j.Plan.Anew && !j.Served.IsZero() && len(curve) >= int(spec.Patience) &&
-		len(curve) > 0 {
+		len(curve) > 0 && !rule.Pooled {
 		served := j.trainingRounds()[0].Evaluation[0].point(labelTask, j.Began)
 		curve = append(slices.Repeat([]stopping.Point{served}, int(spec.Patience)), curve...)
 	}
-	return jobspec.StopRule(spec).Ends(labelTask, curve, j.Best.Worse)
+	return rule.Ends(labelTask, curve, j.Best.Worse)
 }
 
 // outOfRounds reports whether a job should stop early because too many nodes have reached their
@@ -219,7 +242,7 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	switch {
 	case !jobspec.ReleasesBest(spec) || at <= 0:
 		return Contender{j.Trained, ids, evaluations}, served, true
-	case r.stopRule(spec).Better(labelTask, evaluations[at].point(labelTask, j.Best.Round),
+	case r.stopRule(j, spec).Replaces(labelTask, evaluations[at].point(labelTask, j.Best.Round),
 		evaluations[0].point(labelTask, j.Trained)):
 		return Contender{j.Best.Round, ids[at:], evaluations[at:]}, served, true
 	}

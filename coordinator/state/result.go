@@ -31,7 +31,7 @@ func (j *Job) Notes() (notes []string) {
 	notes = j.voidNotes()
 	labelTask := j.task()
 	curve := j.curve(labelTask)
-	trend, evidence := stopping.TrendOf(labelTask, curve)
+	trend, evidence := stopping.TrendOf(labelTask, j.stopRule(spec).Pools(curve))
 	if r := j.Closed(j.Trained); len(curve) == 0 && r != nil && r.Masks != nil && r.Masks.Blind {
 		trend = stopping.Unmeasured
 	}
@@ -40,6 +40,9 @@ func (j *Job) Notes() (notes []string) {
 		max(len(curve)+1, 10))
 	early := stops && j.Early > 0 && trend != stopping.Unmeasured
 	switch {
+	case early && j.Declared().Devices:
+		notes = append(notes, fmt.Sprintf("training stopped after round %d because the model did not "+
+			"improve over the last %d validation rows", j.Early, uint64(spec.Patience)*stopping.PoolRows))
 	case early && j.hasPlateaued(spec):
 		notes = append(notes, fmt.Sprintf(
 			"training stopped after round %d because the last %d rounds did not improve the model",

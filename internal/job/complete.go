@@ -59,7 +59,7 @@ func (d Description) Complete(b Basis) Description {
 	if d.Personalise == nil && d.personalisesByDefault(b) {
 		d.Personalise = new(true)
 	}
-	namesCompression := d.SetsCompression()
+	keepsCompression := d.SetsCompression() || d.avoidsCodec(b)
 	l := d.completeSettings(b)
 	if d.Rounds == 0 && !b.hasKey("rounds") {
 		d.completeLength(b, l)
@@ -67,7 +67,7 @@ func (d Description) Complete(b Basis) Description {
 	if maxN := d.FamilyPart().Rounds; maxN > 0 {
 		d.Rounds = min(d.Rounds, maxN)
 	}
-	if b.Codec && !namesCompression && d.defaultsToCodec(b.HadCodec) {
+	if b.Codec && !keepsCompression && d.defaultsToCodec(b.HadCodec) {
 		d.Compression = fedavg.Compression{Codec: fedavg.CodecAdaptive,
 			Histograms: d.Compression.Histograms}
 	}
@@ -89,8 +89,7 @@ func (d *Description) FamilyPart() capability.Part { return family.Part(d.Family
 // HasDefaultSettings reports whether the job sets none of the sections `architecture`, `local` and
 // `strategy`.
 func (d *Description) HasDefaultSettings() bool {
-	return isUnspecified(d.Architecture) &&
-		reflect.ValueOf(d.Local).IsZero() && reflect.ValueOf(d.Strategy).IsZero()
+	return isUnspecified(d.Architecture) && d.hasDefaultOptimiser()
 }
 
 // isUnspecified reports whether an architecture is empty, apart from its list of frozen layers.
@@ -113,6 +112,7 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 		return l
 	}
 	d.limitLeafSize()
+	defaultOptimiser := d.hasDefaultOptimiser()
 	switch {
 	case !bySchema:
 		if b.Schema != nil && reflect.DeepEqual(d.Architecture, model.Architecture{}) {
@@ -123,6 +123,9 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 	case d.FamilyPart().Has(capability.Gradients | capability.Native):
 		s := settingsFor(b.Schema, d.Settings)
 		d.Local, d.Strategy, d.Compression, d.Privacy = s.Local, s.Strategy, s.Compression, s.Privacy
+	}
+	if current && defaultOptimiser {
+		d.useDeviceOptimiser(b.Schema)
 	}
 	return l
 }

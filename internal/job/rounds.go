@@ -62,6 +62,7 @@ func (d *Description) completeLength(b Basis, l trainingLength) {
 	if f.UsualRounds > 0 && protection.Has(capability.Evaluations) {
 		l = trainingLength{rounds: f.UsualRounds, patience: f.Patience}
 	}
+	l = d.deviceLength(l)
 	switch recurs := d.Every != 0; {
 	case f.Rounds > 0 && f.Rounds < l.rounds:
 		l = trainingLength{rounds: f.Rounds}

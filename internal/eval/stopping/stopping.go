@@ -7,7 +7,7 @@
 //	}
 //	done := rule.Ends(labelTask, curve, worse)
 //
-// Coordinators call Better, Compare and Ends when they replay the Raft log. These methods therefore
+// Coordinators call the methods of Rule when they replay the Raft log. These methods therefore
 // use integer arithmetic, and their results for given points must never change.
 package stopping
 
@@ -28,6 +28,8 @@ type Rule struct {
 	// TrustsAnyAUC makes Better compare AUCs even if both may be due to chance. Rounds before
 	// protocol 5 did so.
 	TrustsAnyAUC bool
+	// Pooled is set for device jobs. Patience then counts pools of rounds; see [Rule.Pools].
+	Pooled bool
 }
 
 // Point is the evaluation of one round's model, summed over nodes.
@@ -62,6 +64,9 @@ func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Poi
 //   - If neither AUC is clearly above 0.5, the lower loss wins. Choosing the luckiest of many
 //     rounds would make a model that only guesses report an AUC that later rows do not confirm.
 func (r Rule) Better(labelTask task.Task, a, b Point) bool {
+	if r.Pooled { // the loss is less noisy than a mean of the AUCs of a few rows
+		return b.Examples == 0 || a.Loss < b.Loss
+	}
 	if r.MinGain == 0 || a.Examples == 0 || b.Examples == 0 {
 		return task.Better(labelTask, a.Values, b.Values)
 	}
@@ -95,6 +100,7 @@ func (p Point) nearChance() bool {
 // Ends reports whether training should stop. `curve` holds the evaluation of each round so far.
 // `worse` is the number of evaluated rounds since the best round.
 func (r Rule) Ends(labelTask task.Task, curve []Point, worse uint32) bool {
+	curve = r.Pools(curve)
 	return r.Patience > 0 &&
 		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(labelTask, curve))
 }

@@ -58,5 +58,6 @@ func (j Job) checkPopulation(spec *choirv1.JobSpec, p mechanism.Privacy) error {
 		return setting.Errorf("population", " is devices, but devices run no external trainer; use a "+
 			"built-in or imported model")
 	}
-	return setting.CheckRange("goal", float64(spec.Goal), 0, AllDevices)
+	return cmp.Or(CheckDeviceLearning(j.Algorithm),
+		setting.CheckRange("goal", float64(spec.Goal), 0, AllDevices))
 }
