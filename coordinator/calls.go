@@ -24,6 +24,7 @@ var (
 	byOperators           = []seal.Role{seal.RoleOperator}
 	byOfficers            = []seal.Role{seal.RoleOfficer}
 	byOperatorsOrOfficers = []seal.Role{seal.RoleOperator, seal.RoleOfficer}
+	byTokenCreators       = []seal.Role{seal.RoleOperator, seal.RoleEnroller}
 
 	// readers lists the roles of human users. All of them may read the data that the console shows.
 	readers = []seal.Role{seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor}
@@ -100,7 +101,7 @@ var calls = map[string]callRule{
 
 	choirv1.Masking_Exchange_FullMethodName: {byNodes, unlessStale},
 
-	choirv1.Operators_CreateToken_FullMethodName: {byOperators, command},
+	choirv1.Operators_CreateToken_FullMethodName: {byTokenCreators, command},
 	choirv1.Operators_SubmitJob_FullMethodName:   {byOperators, command},
 	choirv1.Operators_GetJob_FullMethodName:      {readers, confirmed},
 	choirv1.Operators_WatchJob_FullMethodName:    {readers, confirmed},

@@ -35,6 +35,8 @@ import (
 // testFederation consists of real coordinators, with TLS, Raft and data directories, and fake nodes
 // that send whatever the test gives them, valid or not.
 type testFederation struct {
+	extraLife time.Duration // added to the lifetime of new certificates
+
 	t        testing.TB
 	place    place
 	dir      string
@@ -205,7 +207,8 @@ func (f *testFederation) certify(role seal.Role, name string) *seal.Credential {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	chain, err := f.root.Certify(role, name, key.Public().(ed25519.PublicKey), time.Now(), time.Hour)
+	chain, err := f.root.Certify(role, name, key.Public().(ed25519.PublicKey), time.Now(),
+		time.Hour+f.extraLife)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -249,7 +252,8 @@ func (f *testFederation) prepare(name string) *testMember {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	issuer, err := f.root.CertifyIssuer(name, key.Public().(ed25519.PublicKey), time.Now(), time.Hour)
+	issuer, err := f.root.CertifyIssuer(name, key.Public().(ed25519.PublicKey), time.Now(),
+		time.Hour+f.extraLife)
 	if err != nil {
 		f.t.Fatal(err)
 	}

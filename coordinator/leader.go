@@ -20,6 +20,7 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { c.reconcile(ctx) })
+	wg.Go(func() { c.expireDevices(ctx) })
 	wg.Go(func() {
 		c.negotiateProtocol(ctx)
 		c.move(ctx)

@@ -212,6 +212,7 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 	type version struct {
 		roster, voters   uint64
 		people, officers int
+		devices          int
 		founded          bool
 	}
 	var seen version
@@ -226,7 +227,7 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 		changed := c.replica.Changed()
 		s := c.replica.State()
 		if now := (version{s.Roster, s.Voters, len(s.Revoked), len(s.Officers),
-			s.Cluster != ""}); now != seen {
+			s.RevokedDevices.Len(), s.Cluster != ""}); now != seen {
 			seen = now
 			if c.removedKeys.has(s, c.publicKey()) {
 				// This coordinator has been removed. Wait briefly before shutting down, so that it

@@ -125,6 +125,8 @@ func (m *metrics) observe(c *Coordinator) {
 		func(s *state.State) int { return len(s.Coordinators) })
 	of("choir_coordinator_nodes", "Number of nodes that are enrolled and not revoked.",
 		func(s *state.State) int { return int(countEnrolled(s)) })
+	of("choir_coordinator_devices", "Number of devices that are enrolled and not revoked.",
+		(*state.State).DeviceCount)
 	of("choir_coordinator_nodes_declining",
 		"Number of nodes that poll this coordinator but decline all of their jobs.", c.presence.Declining)
 	of("choir_coordinator_protocol", "Protocol version that the coordinators have agreed on.",

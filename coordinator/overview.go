@@ -46,7 +46,9 @@ func (c *Coordinator) overview(ctx context.Context, s *state.State) *choirv1.Ove
 // assess queries all coordinators and returns a health report for the federation. The report
 // contains the overview, and each node's health and alerts.
 func (c *Coordinator) assess(ctx context.Context, s *state.State) *monitor.Report {
-	return monitor.Assess(c.facts(ctx, s))
+	report := monitor.Assess(c.facts(ctx, s))
+	report.Overview.Devices, report.Overview.DevicesOnline = c.countDevices(ctx, s)
+	return report
 }
 
 func (c *Coordinator) facts(ctx context.Context, s *state.State) monitor.Facts {

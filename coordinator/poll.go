@@ -30,6 +30,10 @@ func (c nodesService) Poll(
 ) (*choirv1.PollReply, error) {
 	node := caller(ctx).Name
 	defer c.presence.BeginCall(node)()
+	if device.IsName(node) {
+		// A device's live metrics and value proposals would describe one person.
+		req.Condition, req.Serving = nil, nil
+	}
 	c.presence.NotePoll(node, req)
 	c.presence.NoteCondition(ctx, node, req)
 	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
@@ -123,6 +127,9 @@ func (c nodesService) pollReply(
 		return r.From > 0
 	})
 	reply.Figures = monitor.WhyNoMetrics(s) == ""
+	if device.IsName(node) {
+		reply.Figures, reply.Canaries = false, nil
+	}
 	reply.ProtectedModels = monitor.ProtectedModels(s, req.Versions, reply.Releases)
 	reply.Shareable = shareableFor(s, node, req.Keeps, c.deps.Now())
 	reply.BusyMs = uint32(c.presence.WorstCaseLatency() / time.Millisecond)

@@ -7,6 +7,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
+	"choir.example/internal/protocol/device"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -27,6 +28,9 @@ func shareableColumns(s *state.State, cmd *choirv1.SubmitJob) ([]string, error) 
 func shareableFor(
 	s *state.State, node string, jobs []string, now time.Time,
 ) (all []*choirv1.ShareableColumns) {
+	if device.IsName(node) {
+		return nil
+	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(jobs))) {
 		if j := s.Jobs[name]; j != nil && s.TakesProposals(j, now) && s.Nodes[node].May(j.MustSpec()) {
 			all = append(all, &choirv1.ShareableColumns{Job: name, Columns: j.Shareable})

@@ -12,6 +12,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -43,16 +44,18 @@ func (c enrolmentService) Membership(
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "membership: %v", err)
 	}
-	return &choirv1.MembershipReply{Ended: c.membershipEnded(id), Lost: c.lostInRestore(id),
+	return &choirv1.MembershipReply{Ended: c.membershipEnded(id), Lost: c.enrolmentLost(id),
 		TimeMs: c.deps.Now().UnixMilli()}, nil
 }
 
-// lostInRestore reports whether a node's enrolment was lost when the federation was restored from a
-// backup.
-func (c enrolmentService) lostInRestore(id seal.Identity) bool {
+// enrolmentLost reports whether a node's enrolment was lost when the federation was restored from a
+// backup, or because the node is a device that expired. Such a node can enrol again.
+func (c enrolmentService) enrolmentLost(id seal.Identity) bool {
 	s := c.replica.State()
-	_, ok := s.Nodes[id.Name]
-	return id.Role == seal.RoleNode && !ok && len(s.Restored.Numbers) > 0 && c.freshness.ready() == nil
+	// An unknown device with a valid certificate has only just enrolled at another coordinator.
+	expired := device.IsName(id.Name) && c.deps.Now().After(id.Certificate.NotAfter)
+	return id.Role == seal.RoleNode && s.Member(id.Name).Key == nil &&
+		(expired || len(s.Restored.Numbers) > 0) && c.freshness.ready() == nil
 }
 
 // requester verifies a membership request and returns the sender's identity. It accepts expired
@@ -95,8 +98,8 @@ func (c enrolmentService) membershipEnded(id seal.Identity) bool {
 	s := c.replica.State()
 	switch id.Role {
 	case seal.RoleNode:
-		n, ok := s.Nodes[id.Name]
-		return ok && (n.Revoked || !bytes.Equal(n.Key, id.Key))
+		n := s.Member(id.Name)
+		return n.Key != nil && (n.Revoked || !bytes.Equal(n.Key, id.Key))
 	case seal.RoleCoordinator:
 		return c.isRemoved(id.Name, id.Key)
 	}

@@ -57,6 +57,8 @@ var mayCallAlone = map[string][]seal.Role{
 	// callers with an accepted certificate do not need this
 	"/choir.v1.Enrolment/Membership": {seal.RoleNone},
 
+	"/choir.v1.Operators/CreateToken": {seal.RoleOperator, seal.RoleEnroller},
+
 	"/choir.v1.Queries/GetAnswer": {seal.RoleOperator, seal.RoleOfficer},
 
 	// Methods that read-only roles may call.
@@ -199,6 +201,7 @@ func (f *testFederation) people() (welcome, strangers []person) {
 		{"coordinator", member.Credential, seal.RoleCoordinator},
 		{"officer", f.certify(seal.RoleOfficer, "olga"), seal.RoleOfficer},
 		{"auditor", f.certify(seal.RoleAuditor, "ada"), seal.RoleAuditor},
+		{"enroller", f.certify(seal.RoleEnroller, "app"), seal.RoleEnroller},
 	}
 	strangers = []person{
 		{"coordinator that is no voter", f.certify(seal.RoleCoordinator, "c9"), seal.RoleCoordinator},

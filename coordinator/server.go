@@ -87,7 +87,7 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 		return nil, rpc.Error(codes.PermissionDenied,
 			reasons.New(reasons.WrongRole, cluster.CallerName(id), method))
 	}
-	if slices.Contains(readers, id.Role) {
+	if slices.Contains(readers, id.Role) || id.Role == seal.RoleEnroller {
 		ctx = cluster.WithPerson(ctx, id)
 	}
 	return context.WithValue(ctx, identityKey{}, id), nil

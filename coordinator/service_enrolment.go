@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -41,7 +42,12 @@ func (c enrolmentService) Enrol(
 	if _, err := c.dryRun(ctx, req.TokenId, cmd); err != nil {
 		return nil, rpcError("enrol", err)
 	}
-	done, err := c.acquireEnrolmentSlot(ctx)
+	source := hostOf(ctx)
+	if device.IsName(req.Name) {
+		// Thousands of phones share a carrier's address, and each has shown a token of its own.
+		source = req.Name
+	}
+	done, err := c.acquireEnrolmentSlot(ctx, source)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +79,7 @@ func (c enrolmentService) dryRun(
 	}
 	within, cancel := context.WithTimeout(ctx, replicaLagTimeout)
 	defer cancel()
-	s, err := c.replica.Wait(within, func(s *state.State) bool { _, ok := s.Tokens[token]; return ok })
+	s, err := c.replica.Wait(within, func(s *state.State) bool { _, ok := s.Token(token); return ok })
 	if err != nil {
 		// This coordinator does not know the token, but other coordinators may. If this
 		// coordinator's state may be out of date, report that instead of rejecting the token.
@@ -117,7 +123,7 @@ func (c enrolmentService) Join(
 	// A joining coordinator repeats its request until it is approved. Write only the first request
 	// to the Raft log.
 	if isNew {
-		done, err := c.acquireEnrolmentSlot(ctx)
+		done, err := c.acquireEnrolmentSlot(ctx, hostOf(ctx))
 		if err != nil {
 			return nil, err
 		}
@@ -141,12 +147,12 @@ func (c enrolmentService) Join(
 // Renew issues a new certificate for an enrolled node's key. The caller proves possession of the
 // key, so an expired certificate can be renewed.
 func (c enrolmentService) Renew(
-	_ context.Context, req *choirv1.RenewRequest,
+	ctx context.Context, req *choirv1.RenewRequest,
 ) (*choirv1.EnrolReply, error) {
 	s, now := c.replica.State(), c.deps.Now()
-	n, ok := s.Nodes[req.Name]
+	n := s.Member(req.Name)
 	switch at := time.UnixMilli(req.TimeMs); {
-	case !ok || n.Revoked ||
+	case n.Key == nil || n.Revoked ||
 		!seal.VerifyRenewal(n.Key, s.Cluster, req.Name, req.TimeMs, req.Signature):
 		// Return the same error for an unknown node, a revoked node and a wrong signature.
 		// Otherwise a caller without the node's key could find out which node names exist.
@@ -161,6 +167,9 @@ func (c enrolmentService) Renew(
 	if err := c.checkRenewable(req, now); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "renew: %v", err)
 	}
+	if err := c.postponeExpiry(ctx, req.Name, n); err != nil {
+		return nil, rpcError("renew", err)
+	}
 	own := c.certificates.Load()
 	chain, err := own.issuer.CertifyNode(req.Name, n.Key, now, nodeCertificateLife)
 	if err != nil {
@@ -170,7 +179,7 @@ func (c enrolmentService) Renew(
 }
 
 // checkRenewable checks that the presented certificate belongs to the node and expired no more than
-// renewGrace ago.
+// renewGrace ago. A device can renew for as long as it is enrolled.
 func (c enrolmentService) checkRenewable(req *choirv1.RenewRequest, now time.Time) error {
 	if len(req.Chain) == 0 {
 		return fmt.Errorf("node %s presented no certificate", req.Name)
@@ -179,7 +188,7 @@ func (c enrolmentService) checkRenewable(req *choirv1.RenewRequest, now time.Tim
 	if err != nil {
 		return fmt.Errorf("certificate of node %s: %w", req.Name, err)
 	}
-	if now.After(leaf.NotAfter.Add(renewGrace)) {
+	if now.After(leaf.NotAfter.Add(renewGrace)) && !device.IsName(req.Name) {
 		return fmt.Errorf("the certificate of node %s expired at %s, more than 30 days ago; enrol the "+
 			"node again with a new token",
 			req.Name, leaf.NotAfter.UTC().Format(time.DateTime))
@@ -197,9 +206,11 @@ func (c enrolmentService) checkRenewable(req *choirv1.RenewRequest, now time.Tim
 }
 
 // acquireEnrolmentSlot waits until an enrolment or a join request may proceed. It allows one at a
-// time per address, and only a few in total.
-func (c enrolmentService) acquireEnrolmentSlot(ctx context.Context) (done func(), err error) {
-	leave, err := c.limits.lockEnrolment(ctx, hostOf(ctx))
+// time per source (an address or a device), and only a few in total.
+func (c enrolmentService) acquireEnrolmentSlot(
+	ctx context.Context, source string,
+) (done func(), err error) {
+	leave, err := c.limits.lockEnrolment(ctx, source)
 	if err != nil {
 		return nil, err
 	}

@@ -59,12 +59,16 @@ func (c operatorsService) CreateToken(
 	}
 	if role != seal.RoleNode && role != seal.RoleCoordinator && role != device.Role {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"create token: role is %q; expected node or coordinator", req.Role)
+			"create token: role is %q; expected node, device or coordinator", req.Role)
+	}
+	if caller(ctx).Role == seal.RoleEnroller && role != device.Role {
+		return nil, status.Error(codes.PermissionDenied,
+			"create token: an enroller can only create device tokens; use --role device")
 	}
 	if req.Uses > state.MaxUses || req.Uses > 1 && role != seal.RoleNode {
 		return nil, status.Errorf(codes.InvalidArgument,
 			"create token: uses is %d for a %s token; expected at most %d for a node token and 1 for a "+
-				"coordinator token",
+				"device or coordinator token",
 			req.Uses, role, state.MaxUses)
 	}
 	reply := &choirv1.CreateTokenReply{Uses: req.Uses}
@@ -113,14 +117,17 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 			Id: token.ID, SecretHash: hash[:], ExpiresMs: token.Expires.UnixMilli(),
 			Role:   string(role),
 			Labels: req.Labels, Uses: uses,
-		}}}, func(s *state.State) bool { return s.Tokens[token.ID].SecretHash == hash })
+		}}}, func(s *state.State) bool {
+			stored, _ := s.Token(token.ID)
+			return stored.SecretHash == hash
+		})
 	if err != nil {
 		return "", rpcError("create token", err)
 	}
 	return token.String(), nil
 }
 
-// ListTokens lists tokens in order of expiry, earliest first.
+// ListTokens lists tokens in order of expiry, earliest first. It omits device tokens.
 func (c operatorsService) ListTokens(
 	_ context.Context, req *choirv1.ListTokensRequest,
 ) (*choirv1.ListTokensReply, error) {
@@ -145,7 +152,7 @@ func (c operatorsService) RevokeToken(
 	ctx context.Context, req *choirv1.RevokeTokenRequest,
 ) (*choirv1.RevokeTokenReply, error) {
 	s := c.replica.State()
-	token, ok := s.Tokens[req.Id]
+	token, ok := s.Token(req.Id)
 	switch {
 	case !ok:
 		return nil, status.Errorf(codes.NotFound, "token %q does not exist", req.Id)
@@ -188,7 +195,7 @@ func (c operatorsService) ListNodes(
 func (c operatorsService) RevokeNode(
 	ctx context.Context, req *choirv1.RevokeNodeRequest,
 ) (*choirv1.RevokeNodeReply, error) {
-	if _, ok := c.replica.State().Nodes[req.Name]; !ok {
+	if c.replica.State().Member(req.Name).Key == nil {
 		return nil, status.Errorf(codes.NotFound, "node %q does not exist", req.Name)
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_RevokeNode{

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
@@ -26,10 +27,15 @@ func (c officersService) GetPolicy(
 	context.Context, *choirv1.PolicyRequest,
 ) (*choirv1.Policy, error) {
 	s := c.replica.State()
-	return &choirv1.Policy{OfficerRequired: s.Policy.Required,
+	policy := &choirv1.Policy{OfficerRequired: s.Policy.Required,
 		Epsilon: s.Policy.Epsilon, Delta: s.Policy.Delta, NextDecision: s.NextDecision(),
 		HideAmong: s.Policy.Masks.HideAmong, Colluders: s.Policy.Masks.Colluders,
-		Protocol: s.Speaks()}, nil
+		Protocol: s.Speaks()}
+	if spent, ok := s.HighestDeviceSpending(protect.TotalsDelta(s.Policy.Delta)); ok {
+		policy.HighestDevice = &choirv1.NodeStatus{Name: spent.Node}
+		addSpending(policy.HighestDevice, spent)
+	}
+	return policy, nil
 }
 
 // Decide commits the caller's signed decision.

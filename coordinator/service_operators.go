@@ -134,6 +134,7 @@ func (c operatorsService) GetStatus(
 		s = &state.State{Index: s.Index, Coordinators: c.replica.ConfiguredCoordinators()}
 	}
 	out.Replicas = c.replicaStatuses(ctx, s)
+	out.Devices, out.DevicesOnline = c.countDevices(ctx, s)
 	if req.OlderNodes {
 		c.addOlderNodes(ctx, req.OlderThan, out)
 	}

@@ -111,7 +111,8 @@ func (c ordersService) List(
 			Checked: o.Checked()}
 		for _, node := range o.Outstanding() {
 			one.Outstanding = append(one.Outstanding, &choirv1.OutstandingNode{Name: node,
-				Outcome: o.Answers[node].Outcome, Gaps: o.Answers[node].Gaps, Revoked: s.Nodes[node].Revoked})
+				Outcome: o.Answers[node].Outcome, Gaps: o.Answers[node].Gaps,
+				Revoked: s.Member(node).Revoked})
 		}
 		reply.Orders = append(reply.Orders, one)
 	}

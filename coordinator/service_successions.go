@@ -8,6 +8,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -38,9 +39,12 @@ func (c successionsService) Succeed(
 	}
 	s := c.replica.State()
 	switch {
+	case r.From != r.Node && (device.IsName(r.Node) || device.IsName(r.From)):
+		return nil, status.Error(codes.FailedPrecondition,
+			"rows cannot move to or from a device; import them again instead")
 	case r.From == "" && r.Basis == audit.BasisUnspent:
 		return &choirv1.SucceedReply{}, checkNoOtherSpender(s, r.Node)
-	case s.Nodes[r.From].Key == nil || len(req.Key) > 0 && !bytes.Equal(req.Key, s.Nodes[r.From].Key):
+	case s.NodeKey(r.From) == nil || len(req.Key) > 0 && !bytes.Equal(req.Key, s.NodeKey(r.From)):
 		return nil, status.Errorf(codes.NotFound, "node %.64q was never a member of this federation",
 			r.From)
 	// The rows have moved to a different node, so commit the transfer. A node that only recovers

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol/device"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -22,7 +23,7 @@ func (c tableOffersService) List(
 	req *choirv1.TableOffersRequest, stream choirv1.TableOffers_ListServer,
 ) (err error) {
 	ctx, s := stream.Context(), c.replica.State()
-	node := s.Nodes[caller(ctx).Name]
+	node, isDevice := s.Member(caller(ctx).Name), device.IsName(caller(ctx).Name)
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
 		j := s.Jobs[name]
 		if j.Ended() || j.IsQuery() || s.WhyUnapproved(j, c.deps.Now()) != "" {
@@ -32,7 +33,7 @@ func (c tableOffersService) List(
 		if j.Update != nil && !s.UpdateAwaitsApproval(j) {
 			spec = j.Update.MustSpec()
 		}
-		if len(spec.Schema) == 0 || !node.May(spec) {
+		if len(spec.Schema) == 0 || !node.May(spec) || j.Declared().Devices != isDevice {
 			continue
 		}
 		schema := spec.Schema

@@ -6,7 +6,9 @@ import (
 	"crypto/x509"
 	"fmt"
 
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -79,7 +81,9 @@ func (t *transition) recordRevokedHolder(revoked Digest, certificate []byte) {
 		return
 	}
 	holder := &audit.Holder{Certificate: certificate}
-	if id, err := holder.Identity(root); err == nil {
+	id, err := holder.Identity(root)
+	// Older coordinators cannot read an enroller's certificate, and all must write the same log.
+	if err == nil && (id.Role != seal.RoleEnroller || protocol.Devices.In(t.Speaks())) {
 		holder.Name, holder.Role = id.Name, string(id.Role)
 		t.record(holder)
 	}

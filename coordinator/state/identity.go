@@ -140,6 +140,8 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 	role := roleNode
 	if c.Name == device.Name(c.PublicKey) {
 		role = device.Role
+	} else if device.IsName(c.Name) {
+		return fmt.Errorf("the name %s is reserved for a device; choose another name", c.Name)
 	}
 	fresh, err := t.useToken(tokenUse{c.TokenId, c.SecretHash, role, c.Name, c.PublicKey,
 		c.TimeMs})
@@ -147,12 +149,16 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 		return err
 	}
 	if !fresh {
-		if t.Nodes[c.Name].Revoked {
+		if t.Member(c.Name).Revoked {
 			return fmt.Errorf("%w: node %s was revoked", ErrToken, c.Name)
 		}
 		return nil // the node has already enrolled with this token
 	}
-	old, again := t.Nodes[c.Name]
+	if t.Member(device.Name(c.PublicKey)).Revoked {
+		return fmt.Errorf("%w: the device's key was revoked", ErrToken)
+	}
+	old := t.Member(c.Name)
+	again := old.Key != nil
 	if again && (old.Revoked || !bytes.Equal(old.Key, c.PublicKey)) {
 		return fmt.Errorf("node %s %w and was enrolled with another token", c.Name, ErrExists)
 	}
@@ -161,11 +167,16 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 			return fmt.Errorf("%w: the node's key was revoked", ErrToken)
 		}
 	}
-	token := t.Tokens[c.TokenId]
+	token, _ := t.Token(c.TokenId)
 	// If the node is enrolling again, its other fields stay unchanged. In particular, it does not
 	// get back the budget that it has spent.
 	old.Key, old.Token, old.Labels = c.PublicKey, c.TokenId, token.Labels
-	t.putMember(c.Name, old)
+	if role == device.Role {
+		old.Renewed = c.TimeMs
+		t.Devices = t.Devices.With(c.Name, old)
+	} else {
+		t.Nodes = put(t.Nodes, c.Name, old)
+	}
 	if !again && role == roleNode {
 		t.Roster++
 	}
@@ -182,19 +193,17 @@ func checkKey(field string, key []byte) error {
 	return nil
 }
 
-// revokeNode ends a node's membership. The node is never invited again, but it stays in Nodes, so
-// that its name cannot be reused.
+// revokeNode ends a node's membership. The node is never invited again, but it stays in the state,
+// so that its name cannot be reused.
 func (t *transition) revokeNode(c *choirv1.RevokeNode) error {
-	n, ok := t.Nodes[c.Name]
+	n := t.Member(c.Name)
 	switch {
-	case !ok:
+	case n.Key == nil:
 		return fmt.Errorf("node %q does not exist", c.Name)
 	case n.Revoked:
 		return nil
 	}
-	n.Revoked = true
-	t.Nodes = put(t.Nodes, c.Name, n)
-	t.Roster++
+	t.putRevoked(c.Name, n)
 	t.record(&audit.NodeRevoked{Node: c.Name})
 	return nil
 }

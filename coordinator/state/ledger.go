@@ -145,6 +145,9 @@ func (t *transition) writeOff(j *Job) {
 		return
 	}
 	r := &audit.WrittenOff{Job: j.Name, After: j.Trained, To: spec.Rounds, Nodes: t.Eligible(spec)}
+	if j.Declared().Devices {
+		r.Nodes = t.deviceNames(func(n Node) bool { return n.May(spec) })
+	}
 	if spec.EveryMs > 0 && spec.EveryRounds > 0 {
 		r.EveryMS, r.EveryRounds = spec.EveryMs, spec.EveryRounds
 	}

@@ -21,8 +21,8 @@ const orderSkew = time.Hour
 // NextOrder returns the sequence number that the next erasure or recall order must have.
 func (s *State) NextOrder() uint64 { return s.Orders.Next(s.Restored.number()) }
 
-// NodeKey returns the public key of a node, revoked or not. It is nil if the node never enrolled.
-func (s *State) NodeKey(name string) []byte { return s.Nodes[name].Key }
+// NodeKey returns the public key of a node, revoked or not. It is nil if the node is not enrolled.
+func (s *State) NodeKey(name string) []byte { return s.Member(name).Key }
 
 // OrderSecrets returns the blobs that unfinished erasure orders still need, so that they are not
 // deleted. Each blob holds the id of the customer to erase, which is kept out of the log. An order
@@ -30,7 +30,7 @@ func (s *State) NodeKey(name string) []byte { return s.Nodes[name].Key }
 func (s *State) OrderSecrets() (ids []Digest) {
 	for _, o := range s.Orders {
 		waits := func(node string) bool {
-			return o.Answers[node].Outcome == "" && !s.Nodes[node].Revoked
+			return o.Answers[node].Outcome == "" && !s.Member(node).Revoked
 		}
 		if id := Digest(o.Order.Secret); !id.IsZero() && slices.ContainsFunc(o.Asked, waits) {
 			ids = append(ids, id)

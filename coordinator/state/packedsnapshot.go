@@ -28,9 +28,9 @@ import (
 // may not fit in memory.
 const packedHeader = "choir state 2\n"
 
-// maxRecord is the maximum size of an audit record in bytes. The limit is generous: a record
-// describes one command, and commands are much smaller.
-const maxRecord = 1 << 20
+// maxRecord is the maximum size of an audit record in bytes. The largest record is the privacy
+// charge after a restore, which takes 36 bytes for each device.
+const maxRecord = 1 << 28
 
 // Write writes a snapshot of the state. It uses the compressed format if all coordinators can read
 // it, and the format of [State.Encode] otherwise.

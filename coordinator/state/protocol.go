@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/device"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -276,6 +277,12 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.MoveCoordinator.address":  protocol.CoordinatorMoves,
 	"choir.v1.MoveCoordinator.time_ms":  protocol.CoordinatorMoves,
 
+	"choir.v1.Command.renew_device":   protocol.Devices,
+	"choir.v1.RenewDevice.name":       protocol.Devices,
+	"choir.v1.RenewDevice.time_ms":    protocol.Devices,
+	"choir.v1.Command.expire_devices": protocol.Devices,
+	"choir.v1.ExpireDevices.time_ms":  protocol.Devices,
+
 	"choir.v1.ControlJob.for_protection": protocol.SwitchToMasking,
 
 	"choir.v1.OpenRound.baseline_counts":   protocol.BaselineMetrics,
@@ -325,7 +332,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 // field would stop applying the log at that command.
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
-	needed := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
+	needed := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()),
+		protocol.Devices.NeededIf(c.GetCreateToken().GetRole() == device.Role))
 	// A job that disables the student model needs newer coordinators, but not newer nodes. This
 	// check is therefore not in SpecNeeds, which returns the protocol version that nodes need.
 	if jobspec.DisablesStudent(spec) {

@@ -176,7 +176,7 @@ func TestTwoFuturesOfOneStateAreApart(t *testing.T) {
 // only certificate parsing from the packages that handle private keys.
 func TestApplySignsNothing(t *testing.T) {
 	allowed := map[string][]string{
-		"seal":    {"ErrRevoked", "Fingerprint", "RoleCoordinator", "RoleNode"},
+		"seal":    {"ErrRevoked", "Fingerprint", "RoleCoordinator", "RoleNode", "RoleEnroller"},
 		"ed25519": {"PublicKey", "PublicKeySize"},
 		"x509":    {"ParseCertificate"},
 	}

@@ -90,9 +90,9 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 //
 //   - the nodes that recently trained in the release's job (none if the model was uploaded)
 //   - the nodes that trained the model's earlier releases, newest release first
-//   - all other nodes
+//   - all other nodes, or all devices if there are only devices
 func (s *State) canaryCandidates(model, job string) (names []string) {
-	revoked := func(name string) bool { return s.Nodes[name].Revoked }
+	revoked := func(name string) bool { return s.Member(name).Revoked }
 	jobs := []string{job}
 	for _, r := range slices.Backward(s.Releases[model]) {
 		jobs = append(jobs, r.Job)
@@ -104,7 +104,10 @@ func (s *State) canaryCandidates(model, job string) (names []string) {
 			return names
 		}
 	}
-	return slices.DeleteFunc(s.NodeNames(), revoked)
+	if names = slices.DeleteFunc(s.NodeNames(), revoked); len(names) > 0 {
+		return names
+	}
+	return s.deviceNames(func(Node) bool { return true })
 }
 
 // recentTrainers returns the nodes whose updates were accepted in the job's recent rounds. These

@@ -172,6 +172,12 @@ func (t *transition) coordinatorKeys() (map[string]audit.Keys, error) {
 // contain the old key's fingerprint. A machine that joined with such a token would therefore still
 // trust anybody who has the old key.
 func (t *transition) revokeUnusedTokens() {
+	for id, token := range t.DeviceTokens.All() {
+		if token.Node == "" {
+			token.Revoked = true
+			t.putToken(id, token)
+		}
+	}
 	t.Tokens = maps.Clone(t.Tokens)
 	for id, token := range t.Tokens {
 		if token.Node == "" && !token.Revoked {

@@ -28,6 +28,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/sortedmap"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 )
@@ -117,8 +118,12 @@ type State struct {
 	// together.
 	Tables map[string]TableReports `json:",omitempty"`
 
-	// Devices holds the enrolled devices, which Nodes omits. See State.Member.
-	Devices map[string]Node `json:",omitempty"`
+	// Devices holds the enrolled devices, which Nodes omits, and RevokedDevices those that were
+	// revoked or have left. DeviceTokens holds their tokens, which Tokens omits. These maps are too
+	// large to copy on each change. See State.Member and State.Token.
+	Devices        sortedmap.Map[Node]  `json:",omitzero"`
+	RevokedDevices sortedmap.Map[Node]  `json:",omitzero"`
+	DeviceTokens   sortedmap.Map[Token] `json:",omitzero"`
 }
 
 // Coordinator describes a coordinator that is a voting member of the Raft group.
@@ -166,6 +171,8 @@ type Node struct {
 	// Withdrawn is the index of the audit record with which the node left the federation, or 0 if
 	// it has not left. A node that has left is also Revoked.
 	Withdrawn uint64 `json:",omitempty"`
+	// Renewed is the time of a device's last recorded enrolment or renewal, in Unix milliseconds.
+	Renewed int64 `json:",omitempty"`
 }
 
 // Release is one version of a model.

@@ -36,9 +36,7 @@ func (t *transition) succeedNode(c *choirv1.SucceedNode) error {
 		return err
 	}
 	if old := t.Nodes[r.From]; r.Basis == audit.BasisFinal && !old.Revoked {
-		old.Revoked = true
-		t.Nodes = put(t.Nodes, r.From, old)
-		t.Roster++
+		t.putRevoked(r.From, old)
 	}
 	t.Orders = t.Orders.Inherited(r.Succession)
 	t.recordDate(c.TimeMs)

@@ -30,6 +30,22 @@ type Token struct {
 	Admitted uint32 `json:",omitempty"` // number of nodes that a multi-use token has admitted
 }
 
+// Token returns the token with the given ID, of any role, and whether it exists.
+func (s *State) Token(id string) (Token, bool) {
+	if token, ok := s.Tokens[id]; ok {
+		return token, true
+	}
+	return s.DeviceTokens.Get(id)
+}
+
+func (t *transition) putToken(id string, token Token) {
+	if token.Role == device.Role {
+		t.DeviceTokens = t.DeviceTokens.With(id, token)
+		return
+	}
+	t.Tokens = put(t.Tokens, id, token)
+}
+
 // createToken adds a token. The state stores only a hash of the token's secret.
 func (t *transition) createToken(c *choirv1.CreateToken) error {
 	if err := CheckName("token", c.Id); err != nil {
@@ -39,7 +55,7 @@ func (t *transition) createToken(c *choirv1.CreateToken) error {
 	if err := cmp.Or(err, checkTime(c.ExpiresMs)); err != nil {
 		return err
 	}
-	if _, ok := t.Tokens[c.Id]; ok {
+	if _, ok := t.Token(c.Id); ok {
 		return fmt.Errorf("token %s %w", c.Id, ErrExists)
 	}
 	if c.Role != roleNode && c.Role != roleCoordinator && c.Role != device.Role {
@@ -56,9 +72,8 @@ func (t *transition) createToken(c *choirv1.CreateToken) error {
 			return err
 		}
 	}
-	t.Tokens = maps.Clone(t.Tokens)
-	t.Tokens[c.Id] = Token{SecretHash: hash, Expires: c.ExpiresMs, Role: c.Role, Labels: c.Labels,
-		Uses: c.Uses}
+	t.putToken(c.Id, Token{SecretHash: hash, Expires: c.ExpiresMs, Role: c.Role, Labels: c.Labels,
+		Uses: c.Uses})
 	t.record(&audit.TokenCreated{ID: c.Id, Role: c.Role, ExpiresMS: c.ExpiresMs, Uses: c.Uses})
 	return nil
 }
@@ -76,7 +91,7 @@ type tokenUse struct {
 // useToken validates a token and binds it to the first name and public key that use it. `fresh` is
 // false if the same name and key have used the token before.
 func (t *transition) useToken(u tokenUse) (fresh bool, err error) {
-	token, ok := t.Tokens[u.id]
+	token, ok := t.Token(u.id)
 	switch {
 	case !ok:
 		return false, fmt.Errorf("%w: the token is unknown", ErrToken)
@@ -98,7 +113,7 @@ func (t *transition) useToken(u tokenUse) (fresh bool, err error) {
 		return false, nil
 	}
 	token.Node, token.Key = u.name, u.key
-	t.Tokens = put(t.Tokens, u.id, token)
+	t.putToken(u.id, token)
 	return true, nil
 }
 
@@ -123,7 +138,7 @@ func (t *transition) useFleetToken(u tokenUse, token Token) (fresh bool, err err
 			ErrToken, token.Admitted)
 	}
 	token.Admitted++
-	t.Tokens = put(t.Tokens, u.id, token)
+	t.putToken(u.id, token)
 	return true, nil
 }
 
@@ -132,7 +147,7 @@ func (t *transition) useFleetToken(u tokenUse, token Token) (fresh bool, err err
 func (t *transition) tokenReused(u tokenUse, token Token) error {
 	if !token.Incident {
 		token.Incident = true
-		t.Tokens = put(t.Tokens, u.id, token)
+		t.putToken(u.id, token)
 		t.record(&audit.Incident{Node: u.name, Reason: audit.ReasonTokenReuse, First: token.Key,
 			Second: u.key})
 		t.incident = true
@@ -144,7 +159,7 @@ func (t *transition) tokenReused(u tokenUse, token Token) error {
 // revokeToken revokes a token and drops any pending join request that used it. Nodes that enrolled
 // with the token remain members, and must be revoked separately.
 func (t *transition) revokeToken(c *choirv1.RevokeToken) error {
-	token, ok := t.Tokens[c.Id]
+	token, ok := t.Token(c.Id)
 	switch {
 	case !ok:
 		return fmt.Errorf("token %q does not exist", c.Id)
@@ -152,7 +167,7 @@ func (t *transition) revokeToken(c *choirv1.RevokeToken) error {
 		return nil
 	}
 	token.Revoked = true
-	t.Tokens = put(t.Tokens, c.Id, token)
+	t.putToken(c.Id, token)
 	if j, ok := t.Joins[token.Node]; ok && j.Token == c.Id {
 		t.Joins = without(t.Joins, token.Node)
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -21,6 +22,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/sortedmap"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
@@ -447,6 +449,7 @@ func changes(path string, a, b reflect.Value) (lines []string) {
 	if reflect.DeepEqual(a.Interface(), b.Interface()) {
 		return nil
 	}
+	a, b = asMap(a), asMap(b)
 	switch a.Kind() {
 	case reflect.Pointer:
 		return change(path, a.Elem(), b.Elem())
@@ -486,6 +489,17 @@ func changes(path string, a, b reflect.Value) (lines []string) {
 		return lines
 	}
 	return []string{fmt.Sprintf("  %s: %s → %s", path, show(a), show(b))}
+}
+
+// asMap converts a sorted map to a Go map, and returns any other value unchanged.
+func asMap(v reflect.Value) reflect.Value {
+	switch m := v.Interface().(type) {
+	case sortedmap.Map[state.Node]:
+		return reflect.ValueOf(maps.Collect(m.All()))
+	case sortedmap.Map[state.Token]:
+		return reflect.ValueOf(maps.Collect(m.All()))
+	}
+	return v
 }
 
 func names(m reflect.Value) (keys []string) {

@@ -34,8 +34,7 @@ func (t *transition) withdraw(c *choirv1.WithdrawNode) error {
 	}
 	t.recordDate(c.TimeMs)
 	t.record(r)
-	n.Revoked, n.Withdrawn = true, t.Log.Size()-1
-	t.putMember(r.Node, n)
-	t.Roster++
+	n.Withdrawn = t.Log.Size() - 1
+	t.putRevoked(r.Node, n)
 	return nil
 }

@@ -19,6 +19,7 @@ type clusterBody struct {
 	Replicas      []replicaRow
 	Nodes         int
 	Revoked       int // number of revoked nodes
+	Devices       int
 	Running, Jobs int
 	Releases      int
 	Records       uint64
@@ -51,6 +52,7 @@ func clusterOf(s *state.State, self string, seen Cluster) clusterBody {
 	b := clusterBody{
 		Leader: seen.Leader, Term: seen.Term, Index: s.Index, Majority: s.Majority(),
 		Jobs:    len(s.ListedJobs()),
+		Devices: s.DeviceCount(),
 		Records: s.Log.Size(),
 		Root:    fingerprint(s.Root),
 		Policy:  policyOf(s.Policy),

@@ -16,6 +16,7 @@ type nodesBody struct {
 	Resting int
 	Revoked int
 	Lacking int // number of nodes with a problem
+	Devices int
 	Note    string
 	Pager   pager
 	Nodes   []nodeRow
@@ -28,7 +29,8 @@ type nodeRow struct {
 
 func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 	all := c.statuses(r.Context(), s)
-	b := nodesBody{Pager: pageOf(r, uint64(len(all))), Note: verifiedNote(all)}
+	b := nodesBody{Pager: pageOf(r, uint64(len(all))), Note: verifiedNote(all),
+		Devices: s.DeviceCount()}
 	for _, n := range all {
 		switch {
 		case n.Revoked:

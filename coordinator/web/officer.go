@@ -39,6 +39,8 @@ type officerBody struct {
 	Delta  float64
 	Unit   string
 
+	HasDevices bool
+
 	Awaiting []awaitingRow
 	Approved []approvedRow
 	Orders   []orderRow
@@ -77,9 +79,14 @@ func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 	b.Orders, b.OrderPager = openOrders(r, s)
 	b.Advice = orderAdvice(s, b.Orders)
 	names := s.NodeNames()
+	highest, charged := s.HighestDeviceSpending(b.Delta)
+	if charged {
+		names = slices.Insert(names, 0, highest.Node)
+	}
+	b.HasDevices = charged || s.DeviceCount() > 0
 	b.NodePager = pageBy(r, "nodes", pageRows, len(names))
 	for _, one := range s.Ledger.Spending(pageSlice(b.NodePager, names), b.Delta) {
-		b.Nodes = append(b.Nodes, spendingRow{one, s.Nodes[one.Node].Revoked,
+		b.Nodes = append(b.Nodes, spendingRow{one, s.Member(one.Node).Revoked,
 			oversight.MergePeriods(oversight.Periods(one.Periods), periodLines)})
 	}
 	return view{"officer", "officer", "Officer", b}, nil
@@ -148,7 +155,7 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	}
 	p = pageBy(r, "orders", orderRows, len(open))
 	for _, one := range pageSlice(p, open) {
-		o := oversight.OrderOf(one, func(node string) bool { return s.Nodes[node].Revoked })
+		o := oversight.OrderOf(one, func(node string) bool { return s.Member(node).Revoked })
 		rows = append(rows, orderRow{o, oversight.JoinFirst(o.Outstanding, maxNamedNodes)})
 	}
 	return rows, p
@@ -185,7 +192,7 @@ type periodsBody struct {
 
 func periods(r *http.Request, s *state.State) (view, error) {
 	name := names.Resolve(r.PathValue("node"))
-	if _, ok := s.Nodes[name]; !ok {
+	if _, ok := s.Nodes[name]; !ok && !s.Ledger.HasPaid(name) {
 		return view{}, errNotFound
 	}
 	b := periodsBody{Delta: protect.TotalsDelta(s.Policy.Delta), Unit: oversight.UnitNote}

@@ -290,6 +290,8 @@ func summarizeRecord(rec audit.Record) string {
 		return "digests of " + plural(len(rec.Files), "model file", "model files")
 	case *audit.Acted:
 		return oversight.Person(rec) + ", " + text("TimeMS")
+	case *audit.DevicesExpired:
+		return plural(len(rec.Devices), "device", "devices")
 	case *audit.Succeeded:
 		return rec.Node + " from " + rec.From
 	case *audit.Dated:

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 )
 
@@ -61,7 +62,11 @@ func IsAct(before, record Record) bool {
 // `act` describes.
 func (r *Acted) Check(act Record) error {
 	role := seal.Role(r.Role)
-	if role != seal.RoleOperator && role != seal.RoleOfficer {
+	if role == seal.RoleEnroller {
+		if token, ok := act.(*TokenCreated); !ok || token.Role != device.Role {
+			return errors.New("an enroller can only create device tokens")
+		}
+	} else if role != seal.RoleOperator && role != seal.RoleOfficer {
 		return fmt.Errorf("the person's role is %.32q; expected operator or officer", r.Role)
 	}
 	if err := seal.CheckName(role, r.Name); err != nil {

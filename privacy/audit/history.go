@@ -33,6 +33,8 @@ type history struct {
 	tokenUses map[string]int
 	nodes     map[string]*Enrolled // enrolled nodes
 	revoked   map[string]bool      // revoked nodes
+	// revokedKeys holds the public keys of the revoked nodes.
+	revokedKeys map[string]bool
 	// `issuers` maps each coordinator's name to the certificate with which it issues other
 	// certificates. The log's first record (Genesis) does not provide these certificates for the
 	// initial coordinators.
@@ -266,14 +268,14 @@ func (h *history) enrol(r *Enrolled) error {
 		// and has not been revoked.
 		return fmt.Errorf("node %s enrolled twice", r.Node)
 	}
-	for name := range h.revoked {
-		if bytes.Equal(h.nodes[name].Key, r.Key) {
-			return fmt.Errorf("node %s enrolled with a key that was revoked", r.Node)
-		}
+	if h.revokedKeys[string(r.Key)] {
+		return fmt.Errorf("node %s enrolled with a key that was revoked", r.Node)
 	}
 	role := seal.RoleNode
 	if r.Node == device.Name(r.Key) {
 		role = device.Role
+	} else if device.IsName(r.Node) {
+		return fmt.Errorf("node %s enrolled under a device name that does not match its key", r.Node)
 	}
 	if err := h.useToken(r.Token, role, r.Key); err != nil {
 		return fmt.Errorf("node %s enrolled with %w", r.Node, err)

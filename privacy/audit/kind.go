@@ -124,6 +124,8 @@ var kinds = [...]recordKind{
 	KindSumAdded: kindOf("sum added", (*history).addSum),
 
 	KindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
+
+	KindDevicesExpired: kindOf("devices expired", (*history).expireDevices),
 }
 
 // recordKind describes how to decode and verify records of one kind.

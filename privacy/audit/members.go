@@ -101,8 +101,14 @@ func (h *history) revokeNode(r *NodeRevoked) error {
 	if h.nodes[r.Node] == nil || h.revoked[r.Node] {
 		return fmt.Errorf("node %s was revoked, but is not enrolled or was already revoked", r.Node)
 	}
-	h.revoked[r.Node] = true
+	h.markRevoked(r.Node)
 	return nil
+}
+
+// markRevoked revokes an enrolled node and its key.
+func (h *history) markRevoked(node string) {
+	h.revoked[node] = true
+	set(&h.revokedKeys, string(h.nodes[node].Key), true)
 }
 
 func (h *history) revokePerson(r *PersonRevoked) error {

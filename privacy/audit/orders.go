@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 )
 
@@ -20,7 +21,8 @@ type OrderState struct {
 	Order *Order
 	Leaf  uint64 // index of the order's record in the log
 	// Asked lists, in sorted order, the nodes that must confirm the order. For a recall, these are
-	// all nodes that had enrolled when the order was issued.
+	// all nodes that had enrolled when the order was issued. Devices carry out a recall without
+	// confirming it, because many never return.
 	Asked   []string
 	Answers map[string]Answer `json:",omitempty"` // each node's latest confirmation
 }
@@ -129,7 +131,7 @@ func (all Orders) CheckRepeat(r *Order) error {
 func (all Orders) With(r *Order, leaf uint64, enrolled []string) Orders {
 	o := OrderState{Order: r, Leaf: leaf, Asked: r.Nodes}
 	if r.Action == OrderRecall {
-		o.Asked = enrolled
+		o.Asked = slices.DeleteFunc(slices.Clone(enrolled), device.IsName)
 	}
 	return append(slices.Clip(all), o)
 }

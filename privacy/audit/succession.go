@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )
@@ -108,6 +109,8 @@ func (r *Succeeded) Check(
 	key, _ := member(r.From)
 	successor, gone := member(r.Node)
 	switch {
+	case device.IsName(r.From) || device.IsName(r.Node):
+		return errors.New("rows cannot move to or from a device")
 	case key == nil || successor == nil || gone || r.Node == r.From:
 		return errors.New("the old node and the successor must be two different nodes of this " +
 			"federation, and the successor must not be revoked")
@@ -147,7 +150,7 @@ func (h *history) succeed(r *Succeeded) error {
 	}
 	h.orders = h.orders.Inherited(r.Succession)
 	if r.Basis == BasisFinal {
-		h.revoked[r.From] = true
+		h.markRevoked(r.From)
 	}
 	return nil
 }

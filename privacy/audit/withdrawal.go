@@ -70,7 +70,8 @@ func (h *history) withdraw(r *Withdrawn) error {
 	if h.withdrawn == nil {
 		h.withdrawn = map[string]bool{}
 	}
-	h.withdrawn[r.Node], h.revoked[r.Node] = true, true
+	h.withdrawn[r.Node] = true
+	h.markRevoked(r.Node)
 	return nil
 }
 

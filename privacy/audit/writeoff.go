@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/device"
 )
 
 // checkNamed checks the list of nodes in a WrittenOff record. That record is written after a
@@ -20,7 +21,9 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 		return nil
 	}
 	spared := maps.Clone(h.nodes)
-	maps.DeleteFunc(spared, func(node string, _ *Enrolled) bool { return h.revoked[node] })
+	maps.DeleteFunc(spared, func(node string, _ *Enrolled) bool {
+		return h.revoked[node] || device.IsName(node) != j.terms.forDevices()
+	})
 	for _, node := range r.Nodes {
 		delete(spared, node)
 	}

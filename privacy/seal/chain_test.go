@@ -141,7 +141,8 @@ func TestIssuerCertifiesNodesOnly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, role := range []Role{RoleCoordinator, RoleOperator, RoleOfficer, RoleAuditor} {
+	for _, role := range []Role{RoleCoordinator, RoleOperator, RoleOfficer, RoleAuditor,
+		RoleEnroller} {
 		chain := [][]byte{f.forge(t, issuer, f.issuer.Key, role, nil), f.issuer.Certificate}
 		if _, err := VerifyChain(chain, f.cert(), noon); !errors.Is(err, ErrRole) {
 			t.Errorf("%s under an issuer: %v", role, err)

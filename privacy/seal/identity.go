@@ -40,11 +40,14 @@ const (
 	RoleOperator    Role = "operator"
 	RoleOfficer     Role = "officer"
 	RoleAuditor     Role = "auditor"
+	// RoleEnroller is for an app's server. It can create device tokens and nothing else.
+	RoleEnroller Role = "enroller"
 )
 
 // Roles lists all roles, RoleNone first.
 func Roles() []Role {
-	return []Role{RoleNone, RoleCoordinator, RoleNode, RoleOperator, RoleOfficer, RoleAuditor}
+	return []Role{RoleNone, RoleCoordinator, RoleNode, RoleOperator, RoleOfficer, RoleAuditor,
+		RoleEnroller}
 }
 
 // Errors that callers can test for with errors.Is.
@@ -111,8 +114,8 @@ func checkNames(cluster string, role Role, name string) error {
 			"and ., like a host name",
 			cluster, maxName)
 	case role == RoleNone || !slices.Contains(Roles(), role):
-		return fmt.Errorf("invalid role %q; expected coordinator, node, operator, officer or auditor",
-			role)
+		return fmt.Errorf("invalid role %q; expected coordinator, node, operator, officer, auditor "+
+			"or enroller", role)
 	case len(name) > maxName || !namePattern.MatchString(name):
 		return fmt.Errorf("invalid name %q; expected at most %d characters from A-Z, a-z, 0-9, ., _ "+
 			"and -, starting with a letter or digit", name, maxName)

@@ -54,7 +54,8 @@ func federationOf(t testing.TB, cluster string, now time.Time, random io.Reader)
 		t.Fatal(err)
 	}
 	f := &federation{root: root, creds: map[Role]*Credential{}}
-	for _, role := range []Role{RoleCoordinator, RoleOperator, RoleOfficer, RoleAuditor} {
+	for _, role := range []Role{RoleCoordinator, RoleOperator, RoleOfficer, RoleAuditor,
+		RoleEnroller} {
 		key := newKey(t)
 		chain, err := root.Certify(role, "the-"+string(role), public(key), now, day)
 		if err != nil {

@@ -19,6 +19,9 @@ func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
 	if why := WhyNoMetrics(s); why != "" {
 		return "nodes send no canary counts: " + why
 	}
+	if len(nodes) == 0 && s.DeviceCount() > 0 {
+		return "devices send no canary counts"
+	}
 	before, _ := s.Release(r.Model, r.Canary.After)
 	for _, one := range []state.Release{r, before} {
 		if why := whyProtected(s, one); why != "" {

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol/device"
 )
 
 // minConsecutiveDeclines is the number of tasks that a node must decline in a row before it is
@@ -33,7 +34,9 @@ func (p *Tracker) Declining(s *state.State) int {
 		return 0
 	}
 	here, wanted := p.Recent(p.cfg.Now(), Window, ""), map[string]bool{}
-	maps.DeleteFunc(refused, func(node string, _ []string) bool { return !here.Present(node) })
+	maps.DeleteFunc(refused, func(node string, _ []string) bool {
+		return !here.Present(node) || device.IsName(node)
+	})
 	for name, j := range s.Jobs {
 		if j.State != state.JobRunning {
 			continue

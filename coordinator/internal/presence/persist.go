@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/sealedfile"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -27,6 +28,7 @@ const (
 func (p *Tracker) SaveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		pause.For(ctx, saveInterval)
+		p.forgetDevices()
 		err := cmp.Or(p.Save(), p.saveConditions(ctx.Err() != nil))
 		if err != nil && !errors.Is(err, disk.ErrKilled) {
 			p.cfg.Log.Warn("cannot save the nodes' last-seen times", "error", err)
@@ -34,7 +36,7 @@ func (p *Tracker) SaveLoop(ctx context.Context) {
 	}
 }
 
-// Save writes each node's last-seen time and latest report to disk.
+// Save writes each node's last-seen time and latest report to disk. It omits devices.
 func (p *Tracker) Save() error {
 	return cmp.Or(p.save(seenFile, p.lastSeenTimes(p.cfg.Now())),
 		p.save(reportsFile, p.reports()))
@@ -77,6 +79,9 @@ func (p *Tracker) lastSeenTimes(now time.Time) map[string]time.Time {
 	defer p.mu.Unlock()
 	out := map[string]time.Time{}
 	for name, r := range p.nodes {
+		if device.IsName(name) {
+			continue
+		}
 		out[name] = r.last
 		if r.calls > 0 {
 			out[name] = now
@@ -110,7 +115,9 @@ func (p *Tracker) reports() map[string]savedReport {
 	defer p.mu.Unlock()
 	out := map[string]savedReport{}
 	for name, r := range p.nodes {
-		out[name] = savedReport{r.protocol, r.expires, r.report, r.confirmed}
+		if !device.IsName(name) {
+			out[name] = savedReport{r.protocol, r.expires, r.report, r.confirmed}
+		}
 	}
 	return out
 }

@@ -29,6 +29,9 @@ func (p *Tracker) Survey(
 		&choirv1.PresenceRequest{Job: job, SeenMs: uint64(within / time.Millisecond)}) {
 		all.mergeReply(peer, reply)
 	}
+	if j := s.Jobs[job]; j != nil && !j.Declared().Devices {
+		all.dropDevices()
+	}
 	all.dropOutdated(s.Jobs[job])
 	all.markBroken(s.Jobs[job])
 	return all
@@ -59,8 +62,10 @@ func (p *Tracker) PresentNodes(ctx context.Context, s *state.State) map[string]u
 }
 
 // Fleet returns the status and report of every node that any coordinator has seen within Retention.
+// It omits devices.
 func (p *Tracker) Fleet(ctx context.Context, s *state.State) Statuses {
 	all := p.Recent(p.cfg.Now(), Retention, "")
+	all.dropDevices()
 	for peer, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Reports: true, SeenMs: uint64(Retention / time.Millisecond)}) {
 		all.mergeReply(peer, reply)
@@ -110,7 +115,11 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 		reply.Declining = p.Declines.Nodes(id)
 	}
 	within := time.Duration(req.SeenMs) * time.Millisecond
-	for name, one := range p.Recent(p.cfg.Now(), within, req.Job) {
+	recent := p.Recent(p.cfg.Now(), within, req.Job)
+	if req.Reports {
+		recent.dropDevices()
+	}
+	for name, one := range recent {
 		if req.Declined != nil && one.Restored {
 			// The node has not made contact since this coordinator restarted. Its status was loaded
 			// from disk, and says nothing about the attempt that the request asks about.

@@ -66,6 +66,9 @@ func Severity(c *choirv1.Concern) string {
 
 // DescribeFleet counts the nodes by state, such as "50 nodes: 41 present, 7 resting, 2 away".
 func DescribeFleet(o *choirv1.Overview) string {
+	if o.Nodes == 0 && o.Devices > 0 {
+		return DescribeDevices(o.Devices, o.DevicesOnline)
+	}
 	text := format.Count(o.Nodes, "node")
 	if o.Nodes > 0 {
 		text += fmt.Sprintf(": %d present", o.Present)
@@ -76,7 +79,15 @@ func DescribeFleet(o *choirv1.Overview) string {
 	if away := o.Nodes - o.Present - o.Resting; away > 0 {
 		text += fmt.Sprintf(", %d away", away)
 	}
+	if o.Devices > 0 {
+		text += "; " + DescribeDevices(o.Devices, o.DevicesOnline)
+	}
 	return text
+}
+
+// DescribeDevices counts the devices, such as "900 devices: 12 online".
+func DescribeDevices(enrolled, online uint32) string {
+	return fmt.Sprintf("%s: %d online", format.Count(enrolled, "device"), online)
 }
 
 // Names joins names with commas. For a long list it shows the first three and the number of

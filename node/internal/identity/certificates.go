@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -59,10 +60,12 @@ func (id *Identity) CheckCertificate(chain [][]byte, now time.Time) error {
 // node needs a new token.
 const renewalGracePeriod = 30 * 24 * time.Hour
 
-// NeedsReenrolment reports whether the certificate expired too long ago to be renewed.
+// NeedsReenrolment reports whether the certificate expired too long ago to be renewed. A device
+// can renew until the coordinators report that it has expired.
 func (id *Identity) NeedsReenrolment(now time.Time) bool {
 	leaf, err := x509.ParseCertificate(id.Chain[0])
-	return err == nil && now.Sub(leaf.NotAfter) > renewalGracePeriod
+	return err == nil && now.Sub(leaf.NotAfter) > renewalGracePeriod &&
+		!device.IsName(leaf.Subject.CommonName)
 }
 
 // Issued returns the latest NotBefore time of the certificates in a chain.

@@ -2825,8 +2825,10 @@ type PollReply struct {
 	Shareable   []*ShareableColumns `protobuf:"bytes,210,rep,name=shareable,proto3" json:"shareable,omitempty"`
 	TakesOnward bool                `protobuf:"varint,140,opt,name=takes_onward,json=takesOnward,proto3" json:"takes_onward,omitempty"` // set with a task; true if this coordinator supports PollRequest.onward
 	// The digests in PollRequest.parts whose content is omitted from the task.
-	Omitted       [][]byte   `protobuf:"bytes,141,rep,name=omitted,proto3" json:"omitted,omitempty"`
-	Enclosure     *Enclosure `protobuf:"bytes,142,opt,name=enclosure,proto3" json:"enclosure,omitempty"`
+	Omitted   [][]byte   `protobuf:"bytes,141,rep,name=omitted,proto3" json:"omitted,omitempty"`
+	Enclosure *Enclosure `protobuf:"bytes,142,opt,name=enclosure,proto3" json:"enclosure,omitempty"`
+	// Asks a device to stay online, because a masked job needs devices that are online together.
+	Stay          bool `protobuf:"varint,270,opt,name=stay,proto3" json:"stay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3006,6 +3008,13 @@ func (x *PollReply) GetEnclosure() *Enclosure {
 		return x.Enclosure
 	}
 	return nil
+}
+
+func (x *PollReply) GetStay() bool {
+	if x != nil {
+		return x.Stay
+	}
+	return false
 }
 
 // Enclosure carries a task's model inside the poll reply, which saves a call to Nodes.GetBlob.
@@ -6899,7 +6908,7 @@ type CreateTokenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	LifetimeMs    uint64                 `protobuf:"varint,1,opt,name=lifetime_ms,json=lifetimeMs,proto3" json:"lifetime_ms,omitempty"`
 	Labels        map[string]string      `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`    // "node" or "coordinator"; empty means "node"
+	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`    // "node", "device" or "coordinator"; empty means "node"
 	Count         uint32                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"` // number of tokens to create; 0 means 1
 	Uses          uint32                 `protobuf:"varint,5,opt,name=uses,proto3" json:"uses,omitempty"`   // number of nodes that each token admits; 0 means 1
 	unknownFields protoimpl.UnknownFields
@@ -11006,6 +11015,8 @@ type StatusReply struct {
 	// StatusRequest.older_than. The older_count field holds their total number.
 	OlderNodes    []string `protobuf:"bytes,13,rep,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"`
 	OlderCount    uint32   `protobuf:"varint,14,opt,name=older_count,json=olderCount,proto3" json:"older_count,omitempty"`
+	Devices       uint32   `protobuf:"varint,230,opt,name=devices,proto3" json:"devices,omitempty"` // number of enrolled devices, which nodes excludes
+	DevicesOnline uint32   `protobuf:"varint,231,opt,name=devices_online,json=devicesOnline,proto3" json:"devices_online,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11134,6 +11145,20 @@ func (x *StatusReply) GetOlderNodes() []string {
 func (x *StatusReply) GetOlderCount() uint32 {
 	if x != nil {
 		return x.OlderCount
+	}
+	return 0
+}
+
+func (x *StatusReply) GetDevices() uint32 {
+	if x != nil {
+		return x.Devices
+	}
+	return 0
+}
+
+func (x *StatusReply) GetDevicesOnline() uint32 {
+	if x != nil {
+		return x.DevicesOnline
 	}
 	return 0
 }
@@ -11339,8 +11364,10 @@ type Policy struct {
 	// allows unmasked updates.
 	HideAmong uint32 `protobuf:"varint,5,opt,name=hide_among,json=hideAmong,proto3" json:"hide_among,omitempty"`
 	// With hide_among, the minimum number of colluding nodes that secure aggregation must tolerate.
-	Colluders     uint32 `protobuf:"varint,6,opt,name=colluders,proto3" json:"colluders,omitempty"`
-	Protocol      uint32 `protobuf:"varint,50,opt,name=protocol,proto3" json:"protocol,omitempty"` // protocol version in force; older coordinators leave it unset
+	Colluders uint32 `protobuf:"varint,6,opt,name=colluders,proto3" json:"colluders,omitempty"`
+	Protocol  uint32 `protobuf:"varint,50,opt,name=protocol,proto3" json:"protocol,omitempty"` // protocol version in force; older coordinators leave it unset
+	// Name and epsilon of the device that has spent the most privacy budget, if any has spent some.
+	HighestDevice *NodeStatus `protobuf:"bytes,230,opt,name=highest_device,json=highestDevice,proto3" json:"highest_device,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11422,6 +11449,13 @@ func (x *Policy) GetProtocol() uint32 {
 		return x.Protocol
 	}
 	return 0
+}
+
+func (x *Policy) GetHighestDevice() *NodeStatus {
+	if x != nil {
+		return x.HighestDevice
+	}
+	return nil
 }
 
 type DecideRequest struct {
@@ -12552,6 +12586,8 @@ type Command struct {
 	//	*Command_GiveOrder
 	//	*Command_ConfirmOrders
 	//	*Command_WithdrawNode
+	//	*Command_RenewDevice
+	//	*Command_ExpireDevices
 	//	*Command_MoveCoordinator
 	//	*Command_AdmitDevices
 	//	*Command_RecordWeights
@@ -12962,6 +12998,24 @@ func (x *Command) GetWithdrawNode() *WithdrawNode {
 	return nil
 }
 
+func (x *Command) GetRenewDevice() *RenewDevice {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RenewDevice); ok {
+			return x.RenewDevice
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetExpireDevices() *ExpireDevices {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ExpireDevices); ok {
+			return x.ExpireDevices
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetMoveCoordinator() *MoveCoordinator {
 	if x != nil {
 		if x, ok := x.Body.(*Command_MoveCoordinator); ok {
@@ -13170,6 +13224,14 @@ type Command_WithdrawNode struct {
 	WithdrawNode *WithdrawNode `protobuf:"bytes,60,opt,name=withdraw_node,json=withdrawNode,proto3,oneof"`
 }
 
+type Command_RenewDevice struct {
+	RenewDevice *RenewDevice `protobuf:"bytes,230,opt,name=renew_device,json=renewDevice,proto3,oneof"`
+}
+
+type Command_ExpireDevices struct {
+	ExpireDevices *ExpireDevices `protobuf:"bytes,231,opt,name=expire_devices,json=expireDevices,proto3,oneof"`
+}
+
 type Command_MoveCoordinator struct {
 	MoveCoordinator *MoveCoordinator `protobuf:"bytes,92,opt,name=move_coordinator,json=moveCoordinator,proto3,oneof"`
 }
@@ -13259,6 +13321,10 @@ func (*Command_GiveOrder) isCommand_Body() {}
 func (*Command_ConfirmOrders) isCommand_Body() {}
 
 func (*Command_WithdrawNode) isCommand_Body() {}
+
+func (*Command_RenewDevice) isCommand_Body() {}
+
+func (*Command_ExpireDevices) isCommand_Body() {}
 
 func (*Command_MoveCoordinator) isCommand_Body() {}
 
@@ -13826,6 +13892,104 @@ func (x *Enrol) GetTimeMs() int64 {
 	return 0
 }
 
+// RenewDevice postpones the expiry of a device that has renewed its certificate.
+type RenewDevice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewDevice) Reset() {
+	*x = RenewDevice{}
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewDevice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewDevice) ProtoMessage() {}
+
+func (x *RenewDevice) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewDevice.ProtoReflect.Descriptor instead.
+func (*RenewDevice) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+}
+
+func (x *RenewDevice) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RenewDevice) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+// ExpireDevices removes idle devices and expired device tokens from the state.
+type ExpireDevices struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimeMs        int64                  `protobuf:"varint,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpireDevices) Reset() {
+	*x = ExpireDevices{}
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpireDevices) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpireDevices) ProtoMessage() {}
+
+func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpireDevices.ProtoReflect.Descriptor instead.
+func (*ExpireDevices) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+}
+
+func (x *ExpireDevices) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 type SubmitJob struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Spec     *JobSpec               `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
@@ -13848,7 +14012,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13860,7 +14024,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13873,7 +14037,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -13977,7 +14141,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13989,7 +14153,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14002,7 +14166,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Reads) GetTable() string {
@@ -14060,7 +14224,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14072,7 +14236,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14085,7 +14249,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -14137,7 +14301,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14149,7 +14313,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14162,7 +14326,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -14290,7 +14454,7 @@ type AdmitDevices struct {
 
 func (x *AdmitDevices) Reset() {
 	*x = AdmitDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14302,7 +14466,7 @@ func (x *AdmitDevices) String() string {
 func (*AdmitDevices) ProtoMessage() {}
 
 func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14315,7 +14479,7 @@ func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitDevices.ProtoReflect.Descriptor instead.
 func (*AdmitDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AdmitDevices) GetKey() *RoundKey {
@@ -14362,7 +14526,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14374,7 +14538,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14387,7 +14551,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -14444,7 +14608,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14456,7 +14620,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14469,7 +14633,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Share) GetNode() string {
@@ -14500,7 +14664,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14512,7 +14676,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14525,7 +14689,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -14576,7 +14740,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14588,7 +14752,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14601,7 +14765,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -14646,7 +14810,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14658,7 +14822,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14671,7 +14835,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -14717,7 +14881,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14729,7 +14893,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14742,7 +14906,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -14805,7 +14969,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14817,7 +14981,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14830,7 +14994,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *Accepted) GetNode() string {
@@ -14867,7 +15031,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14879,7 +15043,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14892,7 +15056,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -14936,7 +15100,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14948,7 +15112,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14961,7 +15125,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -15033,7 +15197,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15045,7 +15209,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15058,7 +15222,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -15187,7 +15351,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15199,7 +15363,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15212,7 +15376,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -15268,7 +15432,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15280,7 +15444,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15293,7 +15457,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -15379,7 +15543,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15391,7 +15555,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15404,7 +15568,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -15483,7 +15647,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15495,7 +15659,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15508,7 +15672,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -15555,7 +15719,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15567,7 +15731,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15580,7 +15744,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -15599,7 +15763,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15611,7 +15775,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15624,7 +15788,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -15644,7 +15808,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15656,7 +15820,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15669,7 +15833,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -15695,7 +15859,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15707,7 +15871,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15720,7 +15884,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -15740,7 +15904,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15752,7 +15916,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15765,7 +15929,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -15785,7 +15949,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15797,7 +15961,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15810,7 +15974,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -15842,7 +16006,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15854,7 +16018,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15867,7 +16031,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -15931,7 +16095,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15943,7 +16107,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15956,7 +16120,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -15999,7 +16163,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16011,7 +16175,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16024,7 +16188,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -16053,7 +16217,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16065,7 +16229,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16078,7 +16242,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -16123,7 +16287,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16135,7 +16299,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16148,7 +16312,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -16235,7 +16399,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16247,7 +16411,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16260,7 +16424,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -16310,7 +16474,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16322,7 +16486,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16335,7 +16499,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -16373,7 +16537,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16385,7 +16549,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16398,7 +16562,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *EndJob) GetJob() string {
@@ -16464,7 +16628,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16476,7 +16640,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16489,7 +16653,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -16546,7 +16710,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16558,7 +16722,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16571,7 +16735,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -16606,7 +16770,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16618,7 +16782,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16631,7 +16795,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -16660,7 +16824,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16672,7 +16836,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16685,7 +16849,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -16723,7 +16887,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16735,7 +16899,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16748,7 +16912,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -16791,7 +16955,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16803,7 +16967,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16816,7 +16980,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -16846,7 +17010,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16858,7 +17022,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16871,7 +17035,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -16908,7 +17072,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16920,7 +17084,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16933,7 +17097,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *RollBack) GetModel() string {
@@ -16977,7 +17141,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16989,7 +17153,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17002,7 +17166,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -17044,7 +17208,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17056,7 +17220,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17069,7 +17233,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -17097,7 +17261,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17109,7 +17273,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17122,7 +17286,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -17146,7 +17310,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17158,7 +17322,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17171,7 +17335,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -17202,7 +17366,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17214,7 +17378,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17227,7 +17391,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -17262,7 +17426,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17274,7 +17438,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17287,7 +17451,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -17315,7 +17479,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17327,7 +17491,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17340,7 +17504,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -17365,7 +17529,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17377,7 +17541,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17390,7 +17554,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 type ListOrdersRequest struct {
@@ -17403,7 +17567,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17415,7 +17579,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17428,7 +17592,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -17455,7 +17619,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17467,7 +17631,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17480,7 +17644,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -17510,7 +17674,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17522,7 +17686,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17535,7 +17699,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -17578,7 +17742,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17590,7 +17754,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17603,7 +17767,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -17648,7 +17812,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17660,7 +17824,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17673,7 +17837,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -17717,7 +17881,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17729,7 +17893,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17742,7 +17906,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -17776,7 +17940,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17788,7 +17952,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17801,7 +17965,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -17828,7 +17992,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17840,7 +18004,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17853,7 +18017,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -17879,7 +18043,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17891,7 +18055,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17904,7 +18068,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -17926,7 +18090,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17938,7 +18102,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17951,7 +18115,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -17971,7 +18135,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17983,7 +18147,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17996,7 +18160,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -18022,7 +18186,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18034,7 +18198,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18047,7 +18211,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -18090,7 +18254,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18102,7 +18266,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18115,7 +18279,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -18149,7 +18313,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18161,7 +18325,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18174,7 +18338,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -18241,7 +18405,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18253,7 +18417,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18266,7 +18430,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -18345,7 +18509,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18357,7 +18521,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18370,7 +18534,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -18420,7 +18584,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18432,7 +18596,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18445,7 +18609,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -18482,7 +18646,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18494,7 +18658,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18507,7 +18671,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -18551,7 +18715,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18563,7 +18727,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18576,7 +18740,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -18617,7 +18781,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18629,7 +18793,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18642,7 +18806,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *OddNode) GetNode() string {
@@ -18679,7 +18843,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18691,7 +18855,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18704,7 +18868,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -18767,7 +18931,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18779,7 +18943,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18792,7 +18956,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -18821,7 +18985,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18833,7 +18997,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18846,7 +19010,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -18882,7 +19046,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18894,7 +19058,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18907,7 +19071,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -18949,7 +19113,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18961,7 +19125,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18974,7 +19138,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -19052,7 +19216,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19064,7 +19228,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19077,7 +19241,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -19166,7 +19330,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19178,7 +19342,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19191,7 +19355,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -19237,7 +19401,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19249,7 +19413,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19262,7 +19426,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 type Overview struct {
@@ -19276,13 +19440,15 @@ type Overview struct {
 	Resting  uint32                 `protobuf:"varint,7,opt,name=resting,proto3" json:"resting,omitempty"`
 	// Human-readable notes on what the coordinators cannot monitor, and why.
 	BlindSpots    []string `protobuf:"bytes,8,rep,name=blind_spots,json=blindSpots,proto3" json:"blind_spots,omitempty"`
+	Devices       uint32   `protobuf:"varint,230,opt,name=devices,proto3" json:"devices,omitempty"` // number of enrolled devices, which nodes excludes
+	DevicesOnline uint32   `protobuf:"varint,231,opt,name=devices_online,json=devicesOnline,proto3" json:"devices_online,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19294,7 +19460,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19307,7 +19473,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *Overview) GetCluster() string {
@@ -19366,6 +19532,20 @@ func (x *Overview) GetBlindSpots() []string {
 	return nil
 }
 
+func (x *Overview) GetDevices() uint32 {
+	if x != nil {
+		return x.Devices
+	}
+	return 0
+}
+
+func (x *Overview) GetDevicesOnline() uint32 {
+	if x != nil {
+		return x.DevicesOnline
+	}
+	return 0
+}
+
 // ModelOverview summarises the newest release of a model, or the model's job if there is no release
 // yet.
 type ModelOverview struct {
@@ -19400,7 +19580,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19412,7 +19592,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19425,7 +19605,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -19580,7 +19760,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19592,7 +19772,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19605,7 +19785,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -19647,7 +19827,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19659,7 +19839,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19672,7 +19852,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -19713,7 +19893,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19725,7 +19905,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19738,7 +19918,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *Concern) GetKind() string {
@@ -20001,7 +20181,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x19\n" +
 	"\bheard_ms\x18\x03 \x01(\x03R\aheardMs\x12\x14\n" +
-	"\x05lines\x18\x04 \x03(\tR\x05lines\"\xf8\x05\n" +
+	"\x05lines\x18\x04 \x03(\tR\x05lines\"\x8d\x06\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -20025,7 +20205,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tshareable\x18\xd2\x01 \x03(\v2\x1a.choir.v1.ShareableColumnsR\tshareable\x12\"\n" +
 	"\ftakes_onward\x18\x8c\x01 \x01(\bR\vtakesOnward\x12\x19\n" +
 	"\aomitted\x18\x8d\x01 \x03(\fR\aomitted\x122\n" +
-	"\tenclosure\x18\x8e\x01 \x01(\v2\x13.choir.v1.EnclosureR\tenclosure\"3\n" +
+	"\tenclosure\x18\x8e\x01 \x01(\v2\x13.choir.v1.EnclosureR\tenclosure\x12\x13\n" +
+	"\x04stay\x18\x8e\x02 \x01(\bR\x04stay\"3\n" +
 	"\tEnclosure\x12\x12\n" +
 	"\x04base\x18\x01 \x01(\fR\x04base\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"Z\n" +
@@ -20718,7 +20899,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\volder_nodes\x18\x02 \x01(\bR\n" +
 	"olderNodes\x12\x1d\n" +
 	"\n" +
-	"older_than\x18\x03 \x01(\rR\tolderThan\"\x9a\x03\n" +
+	"older_than\x18\x03 \x01(\rR\tolderThan\"\xdd\x03\n" +
 	"\vStatusReply\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x12\n" +
@@ -20736,7 +20917,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\volder_nodes\x18\r \x03(\tR\n" +
 	"olderNodes\x12\x1f\n" +
 	"\volder_count\x18\x0e \x01(\rR\n" +
-	"olderCount\"\x8f\x02\n" +
+	"olderCount\x12\x19\n" +
+	"\adevices\x18\xe6\x01 \x01(\rR\adevices\x12&\n" +
+	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\"\x8f\x02\n" +
 	"\rReplicaStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -20751,7 +20934,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"disk_bytes\x18\t \x01(\x04R\tdiskBytes\x12\x18\n" +
 	"\atrouble\x18\f \x01(\tR\atrouble\"\x0f\n" +
 	"\rBundleRequest\"\x0f\n" +
-	"\rPolicyRequest\"\xe1\x01\n" +
+	"\rPolicyRequest\"\x9f\x02\n" +
 	"\x06Policy\x12)\n" +
 	"\x10officer_required\x18\x01 \x01(\bR\x0fofficerRequired\x12\x18\n" +
 	"\aepsilon\x18\x02 \x01(\tR\aepsilon\x12\x14\n" +
@@ -20760,7 +20943,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"hide_among\x18\x05 \x01(\rR\thideAmong\x12\x1c\n" +
 	"\tcolluders\x18\x06 \x01(\rR\tcolluders\x12\x1a\n" +
-	"\bprotocol\x182 \x01(\rR\bprotocol\"'\n" +
+	"\bprotocol\x182 \x01(\rR\bprotocol\x12<\n" +
+	"\x0ehighest_device\x18\xe6\x01 \x01(\v2\x14.choir.v1.NodeStatusR\rhighestDevice\"'\n" +
 	"\rDecideRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\"\r\n" +
 	"\vDecideReply\"*\n" +
@@ -20857,7 +21041,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\x91\x15\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\x91\x16\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -20910,7 +21094,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"give_order\x187 \x01(\v2\x13.choir.v1.GiveOrderH\x00R\tgiveOrder\x12@\n" +
 	"\x0econfirm_orders\x188 \x01(\v2\x17.choir.v1.ConfirmOrdersH\x00R\rconfirmOrders\x12=\n" +
-	"\rwithdraw_node\x18< \x01(\v2\x16.choir.v1.WithdrawNodeH\x00R\fwithdrawNode\x12F\n" +
+	"\rwithdraw_node\x18< \x01(\v2\x16.choir.v1.WithdrawNodeH\x00R\fwithdrawNode\x12;\n" +
+	"\frenew_device\x18\xe6\x01 \x01(\v2\x15.choir.v1.RenewDeviceH\x00R\vrenewDevice\x12A\n" +
+	"\x0eexpire_devices\x18\xe7\x01 \x01(\v2\x17.choir.v1.ExpireDevicesH\x00R\rexpireDevices\x12F\n" +
 	"\x10move_coordinator\x18\\ \x01(\v2\x19.choir.v1.MoveCoordinatorH\x00R\x0fmoveCoordinator\x12>\n" +
 	"\radmit_devices\x18\xdc\x01 \x01(\v2\x16.choir.v1.AdmitDevicesH\x00R\fadmitDevices\x12:\n" +
 	"\x0erecord_weights\x18Z \x01(\v2\x11.choir.v1.WeightsH\x00R\rrecordWeights\x12\x1f\n" +
@@ -20962,7 +21148,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\x97\x03\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\":\n" +
+	"\vRenewDevice\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"(\n" +
+	"\rExpireDevices\x12\x17\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\x97\x03\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
@@ -21400,7 +21591,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03how\x18\x03 \x01(\tR\x03how\x12\x18\n" +
 	"\apercent\x18\x04 \x01(\rR\apercent\x12\x10\n" +
 	"\x03day\x18\x05 \x01(\rR\x03day\"\x11\n" +
-	"\x0fOverviewRequest\"\x88\x02\n" +
+	"\x0fOverviewRequest\"\xcb\x02\n" +
 	"\bOverview\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12/\n" +
@@ -21410,7 +21601,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\apresent\x18\x06 \x01(\rR\apresent\x12\x18\n" +
 	"\aresting\x18\a \x01(\rR\aresting\x12\x1f\n" +
 	"\vblind_spots\x18\b \x03(\tR\n" +
-	"blindSpots\"\xa4\x05\n" +
+	"blindSpots\x12\x19\n" +
+	"\adevices\x18\xe6\x01 \x01(\rR\adevices\x12&\n" +
+	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\"\xa4\x05\n" +
 	"\rModelOverview\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1f\n" +
@@ -21580,7 +21773,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 254)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 256)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -21752,93 +21945,95 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*AnnounceEpoch)(nil),             // 167: choir.v1.AnnounceEpoch
 	(*CreateToken)(nil),               // 168: choir.v1.CreateToken
 	(*Enrol)(nil),                     // 169: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 170: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 171: choir.v1.Reads
-	(*Prices)(nil),                    // 172: choir.v1.Prices
-	(*OpenRound)(nil),                 // 173: choir.v1.OpenRound
-	(*AdmitDevices)(nil),              // 174: choir.v1.AdmitDevices
-	(*FixGroups)(nil),                 // 175: choir.v1.FixGroups
-	(*Share)(nil),                     // 176: choir.v1.Share
-	(*GroupTerms)(nil),                // 177: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 178: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 179: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 180: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 181: choir.v1.Accepted
-	(*CutRound)(nil),                  // 182: choir.v1.CutRound
-	(*Charge)(nil),                    // 183: choir.v1.Charge
-	(*CloseRound)(nil),                // 184: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 185: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 186: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 187: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 188: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 189: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 190: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 191: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 192: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 193: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 194: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 195: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 196: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 197: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 198: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 199: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 200: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 201: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 202: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 203: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 204: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 205: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 206: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 207: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 208: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 209: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 210: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 211: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 212: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 213: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 214: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 215: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 216: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 217: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 218: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 219: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 220: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 221: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 222: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 223: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 224: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 225: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 226: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 227: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 228: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 229: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 230: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 231: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 232: choir.v1.RunPlan
-	(*Review)(nil),                    // 233: choir.v1.Review
-	(*ModelReview)(nil),               // 234: choir.v1.ModelReview
-	(*Moments)(nil),                   // 235: choir.v1.Moments
-	(*ColumnReview)(nil),              // 236: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 237: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 238: choir.v1.OddNode
-	(*Condition)(nil),                 // 239: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 240: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 241: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 242: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 243: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 244: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 245: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 246: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 247: choir.v1.Overview
-	(*ModelOverview)(nil),             // 248: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 249: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 250: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 251: choir.v1.Concern
-	nil,                               // 252: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 253: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 254: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 255: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 256: choir.v1.CreateToken.LabelsEntry
+	(*RenewDevice)(nil),               // 170: choir.v1.RenewDevice
+	(*ExpireDevices)(nil),             // 171: choir.v1.ExpireDevices
+	(*SubmitJob)(nil),                 // 172: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 173: choir.v1.Reads
+	(*Prices)(nil),                    // 174: choir.v1.Prices
+	(*OpenRound)(nil),                 // 175: choir.v1.OpenRound
+	(*AdmitDevices)(nil),              // 176: choir.v1.AdmitDevices
+	(*FixGroups)(nil),                 // 177: choir.v1.FixGroups
+	(*Share)(nil),                     // 178: choir.v1.Share
+	(*GroupTerms)(nil),                // 179: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 180: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 181: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 182: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 183: choir.v1.Accepted
+	(*CutRound)(nil),                  // 184: choir.v1.CutRound
+	(*Charge)(nil),                    // 185: choir.v1.Charge
+	(*CloseRound)(nil),                // 186: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 187: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 188: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 189: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 190: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 191: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 192: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 193: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 194: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 195: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 196: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 197: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 198: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 199: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 200: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 201: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 202: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 203: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 204: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 205: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 206: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 207: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 208: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 209: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 210: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 211: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 212: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 213: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 214: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 215: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 216: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 217: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 218: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 219: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 220: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 221: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 222: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 223: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 224: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 225: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 226: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 227: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 228: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 229: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 230: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 231: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 232: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 233: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 234: choir.v1.RunPlan
+	(*Review)(nil),                    // 235: choir.v1.Review
+	(*ModelReview)(nil),               // 236: choir.v1.ModelReview
+	(*Moments)(nil),                   // 237: choir.v1.Moments
+	(*ColumnReview)(nil),              // 238: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 239: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 240: choir.v1.OddNode
+	(*Condition)(nil),                 // 241: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 242: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 243: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 244: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 245: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 246: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 247: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 248: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 249: choir.v1.Overview
+	(*ModelOverview)(nil),             // 250: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 251: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 252: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 253: choir.v1.Concern
+	nil,                               // 254: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 255: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 256: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 257: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 258: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	53,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -21851,7 +22046,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	25,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	166, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	30,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	252, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	254, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	30,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	38,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	30,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -21859,11 +22054,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	32,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	33,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	35,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	239, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	241, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	30,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	34,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	237, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	239, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	36,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	36,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	36,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -21875,8 +22070,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	47,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	45,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	47,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	223, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	240, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	225, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	242, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
 	41,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	44,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	30,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
@@ -21886,8 +22081,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	29,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	28,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	30,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	231, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	231, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	233, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	233, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	30,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 48: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 49: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -21909,8 +22104,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	28,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	68,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	94,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	231, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	231, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	233, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	233, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	73,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
 	69,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	69,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
@@ -21929,11 +22124,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	2,   // 85: choir.v1.StepTime.step:type_name -> choir.v1.Step
 	78,  // 86: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
 	79,  // 87: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	253, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	255, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	86,  // 89: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	254, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	256, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	91,  // 91: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	255, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	257, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	95,  // 93: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	33,  // 94: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	93,  // 95: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -21943,10 +22138,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	36,  // 99: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
 	102, // 100: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	109, // 101: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	204, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	206, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	110, // 103: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	204, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	204, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	206, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	206, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	135, // 106: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	130, // 107: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	64,  // 108: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -21960,9 +22155,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	155, // 116: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	70,  // 117: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
 	136, // 118: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	232, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	233, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	238, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	234, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	235, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	240, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
 	53,  // 122: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
 	53,  // 123: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
 	132, // 124: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
@@ -21978,265 +22173,268 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	80,  // 134: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
 	2,   // 135: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
 	139, // 136: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	176, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	178, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
 	142, // 138: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	30,  // 139: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	47,  // 140: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	30,  // 141: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 142: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	155, // 143: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	155, // 144: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	154, // 145: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	153, // 146: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	151, // 147: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	242, // 148: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	39,  // 149: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	77,  // 150: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	36,  // 151: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	35,  // 152: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	32,  // 153: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	33,  // 154: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	36,  // 155: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	36,  // 156: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	28,  // 157: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	165, // 158: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	167, // 159: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	168, // 160: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	169, // 161: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	170, // 162: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	173, // 163: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	180, // 164: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	182, // 165: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	183, // 166: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	184, // 167: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	186, // 168: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	187, // 169: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	188, // 170: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	202, // 171: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	189, // 172: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	190, // 173: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	194, // 174: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	195, // 175: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	196, // 176: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	197, // 177: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	199, // 178: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	203, // 179: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	205, // 180: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	207, // 181: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	214, // 182: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	208, // 183: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	209, // 184: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	164, // 185: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	210, // 186: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	211, // 187: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	212, // 188: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	213, // 189: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	17,  // 190: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	198, // 191: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	175, // 192: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	179, // 193: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	215, // 194: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	216, // 195: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	191, // 196: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	206, // 197: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	174, // 198: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	161, // 199: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	163, // 200: choir.v1.Command.act:type_name -> choir.v1.Act
-	161, // 201: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	76,  // 202: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	162, // 203: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	166, // 204: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	29,  // 205: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	256, // 206: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	53,  // 207: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	172, // 208: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	230, // 209: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	171, // 210: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	74,  // 211: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	30,  // 212: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 213: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	175, // 214: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	30,  // 215: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	30,  // 216: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	177, // 217: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	176, // 218: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	30,  // 219: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	30,  // 220: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	181, // 221: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	30,  // 222: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	30,  // 223: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	30,  // 224: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	71,  // 225: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	185, // 226: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	178, // 227: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	233, // 228: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	30,  // 229: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	36,  // 230: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	30,  // 231: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	70,  // 232: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	71,  // 233: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	30,  // 234: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	230, // 235: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	232, // 236: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	200, // 237: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	201, // 238: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	36,  // 239: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	204, // 240: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	204, // 241: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	221, // 242: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	222, // 243: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	21,  // 244: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	226, // 245: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	223, // 246: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	231, // 247: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	231, // 248: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	234, // 249: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	236, // 250: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	235, // 251: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	235, // 252: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	237, // 253: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	243, // 254: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	244, // 255: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	241, // 256: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	245, // 257: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	248, // 258: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	251, // 259: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	75,  // 260: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	75,  // 261: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	249, // 262: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	250, // 263: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	73,  // 264: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	75,  // 265: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	75,  // 266: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	18,  // 267: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	20,  // 268: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	26,  // 269: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	21,  // 270: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	31,  // 271: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	56,  // 272: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	59,  // 273: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	63,  // 274: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	66,  // 275: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	49,  // 276: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	82,  // 277: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	84,  // 278: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	87,  // 279: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	89,  // 280: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	96,  // 281: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	98,  // 282: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	100, // 283: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	103, // 284: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	107, // 285: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	111, // 286: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	113, // 287: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	115, // 288: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	105, // 289: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	117, // 290: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	119, // 291: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	128, // 292: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	130, // 293: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	134, // 294: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	134, // 295: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	66,  // 296: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	63,  // 297: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	140, // 298: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	143, // 299: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	121, // 300: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	123, // 301: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	227, // 302: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	127, // 303: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	126, // 304: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	125, // 305: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	64,  // 306: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	144, // 307: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	146, // 308: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	217, // 309: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	219, // 310: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	224, // 311: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 312: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 313: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 314: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 315: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	192, // 316: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	228, // 317: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	23,  // 318: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	15,  // 319: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	42,  // 320: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	148, // 321: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	64,  // 322: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	63,  // 323: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	150, // 324: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	156, // 325: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	158, // 326: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	51,  // 327: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	246, // 328: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	19,  // 329: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	19,  // 330: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	27,  // 331: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	22,  // 332: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	40,  // 333: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	58,  // 334: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	60,  // 335: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	64,  // 336: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	67,  // 337: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	50,  // 338: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	83,  // 339: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	85,  // 340: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	88,  // 341: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	90,  // 342: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	97,  // 343: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	99,  // 344: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	101, // 345: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	104, // 346: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	108, // 347: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	112, // 348: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	114, // 349: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	116, // 350: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	106, // 351: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	118, // 352: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	120, // 353: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	129, // 354: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	131, // 355: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	135, // 356: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	135, // 357: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	67,  // 358: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	64,  // 359: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	141, // 360: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	64,  // 361: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	122, // 362: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	124, // 363: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	64,  // 364: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	67,  // 365: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	67,  // 366: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	131, // 367: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 368: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	145, // 369: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	147, // 370: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	218, // 371: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	220, // 372: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	225, // 373: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 374: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 375: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 376: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 377: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	193, // 378: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	229, // 379: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	24,  // 380: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	16,  // 381: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	43,  // 382: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	149, // 383: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	65,  // 384: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	64,  // 385: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	152, // 386: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	157, // 387: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	159, // 388: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	52,  // 389: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	247, // 390: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	329, // [329:391] is the sub-list for method output_type
-	267, // [267:329] is the sub-list for method input_type
-	267, // [267:267] is the sub-list for extension type_name
-	267, // [267:267] is the sub-list for extension extendee
-	0,   // [0:267] is the sub-list for field type_name
+	91,  // 139: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
+	30,  // 140: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	47,  // 141: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	30,  // 142: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 143: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	155, // 144: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	155, // 145: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	154, // 146: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	153, // 147: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	151, // 148: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	244, // 149: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	39,  // 150: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	77,  // 151: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	36,  // 152: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	35,  // 153: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	32,  // 154: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	33,  // 155: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	36,  // 156: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	36,  // 157: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	28,  // 158: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	165, // 159: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	167, // 160: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	168, // 161: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	169, // 162: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	172, // 163: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	175, // 164: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	182, // 165: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	184, // 166: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	185, // 167: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	186, // 168: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	188, // 169: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	189, // 170: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	190, // 171: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	204, // 172: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	191, // 173: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	192, // 174: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	196, // 175: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	197, // 176: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	198, // 177: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	199, // 178: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	201, // 179: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	205, // 180: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	207, // 181: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	209, // 182: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	216, // 183: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	210, // 184: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	211, // 185: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	164, // 186: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	212, // 187: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	213, // 188: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	214, // 189: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	215, // 190: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	17,  // 191: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	200, // 192: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	177, // 193: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	181, // 194: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	217, // 195: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	218, // 196: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	193, // 197: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	170, // 198: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	171, // 199: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	208, // 200: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	176, // 201: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	161, // 202: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	163, // 203: choir.v1.Command.act:type_name -> choir.v1.Act
+	161, // 204: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	76,  // 205: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	162, // 206: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	166, // 207: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	29,  // 208: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	258, // 209: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	53,  // 210: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	174, // 211: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	232, // 212: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	173, // 213: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	74,  // 214: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	30,  // 215: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 216: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	177, // 217: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	30,  // 218: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	30,  // 219: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	179, // 220: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	178, // 221: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	30,  // 222: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	30,  // 223: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	183, // 224: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	30,  // 225: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	30,  // 226: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	30,  // 227: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	71,  // 228: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	187, // 229: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	180, // 230: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	235, // 231: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	30,  // 232: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	36,  // 233: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	30,  // 234: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	70,  // 235: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	71,  // 236: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	30,  // 237: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	232, // 238: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	234, // 239: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	202, // 240: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	203, // 241: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	36,  // 242: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	206, // 243: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	206, // 244: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	223, // 245: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	224, // 246: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	21,  // 247: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	228, // 248: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	225, // 249: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	233, // 250: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	233, // 251: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	236, // 252: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	238, // 253: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	237, // 254: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	237, // 255: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	239, // 256: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	245, // 257: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	246, // 258: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	243, // 259: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	247, // 260: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	250, // 261: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	253, // 262: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	75,  // 263: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	75,  // 264: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	251, // 265: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	252, // 266: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	73,  // 267: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	75,  // 268: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	75,  // 269: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	18,  // 270: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	20,  // 271: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	26,  // 272: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	21,  // 273: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	31,  // 274: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	56,  // 275: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	59,  // 276: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	63,  // 277: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	66,  // 278: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	49,  // 279: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	82,  // 280: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	84,  // 281: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	87,  // 282: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	89,  // 283: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	96,  // 284: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	98,  // 285: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	100, // 286: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	103, // 287: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	107, // 288: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	111, // 289: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	113, // 290: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	115, // 291: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	105, // 292: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	117, // 293: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	119, // 294: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	128, // 295: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	130, // 296: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	134, // 297: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	134, // 298: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	66,  // 299: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	63,  // 300: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	140, // 301: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	143, // 302: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	121, // 303: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	123, // 304: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	229, // 305: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	127, // 306: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	126, // 307: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	125, // 308: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	64,  // 309: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	144, // 310: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	146, // 311: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	219, // 312: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	221, // 313: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	226, // 314: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 315: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 316: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 317: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 318: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	194, // 319: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	230, // 320: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	23,  // 321: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	15,  // 322: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	42,  // 323: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	148, // 324: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	64,  // 325: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	63,  // 326: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	150, // 327: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	156, // 328: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	158, // 329: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	51,  // 330: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	248, // 331: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	19,  // 332: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	19,  // 333: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	27,  // 334: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	22,  // 335: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	40,  // 336: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	58,  // 337: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	60,  // 338: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	64,  // 339: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	67,  // 340: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	50,  // 341: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	83,  // 342: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	85,  // 343: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	88,  // 344: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	90,  // 345: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	97,  // 346: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	99,  // 347: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	101, // 348: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	104, // 349: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	108, // 350: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	112, // 351: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	114, // 352: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	116, // 353: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	106, // 354: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	118, // 355: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	120, // 356: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	129, // 357: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	131, // 358: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	135, // 359: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	135, // 360: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	67,  // 361: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	64,  // 362: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	141, // 363: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	64,  // 364: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	122, // 365: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	124, // 366: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	64,  // 367: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	67,  // 368: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	67,  // 369: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	131, // 370: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 371: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	145, // 372: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	147, // 373: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	220, // 374: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	222, // 375: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	227, // 376: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 377: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 378: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 379: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 380: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	195, // 381: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	231, // 382: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	24,  // 383: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	16,  // 384: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	43,  // 385: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	149, // 386: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	65,  // 387: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	64,  // 388: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	152, // 389: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	157, // 390: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	159, // 391: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	52,  // 392: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	249, // 393: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	332, // [332:394] is the sub-list for method output_type
+	270, // [270:332] is the sub-list for method input_type
+	270, // [270:270] is the sub-list for extension type_name
+	270, // [270:270] is the sub-list for extension extendee
+	0,   // [0:270] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -22305,6 +22503,8 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_GiveOrder)(nil),
 		(*Command_ConfirmOrders)(nil),
 		(*Command_WithdrawNode)(nil),
+		(*Command_RenewDevice)(nil),
+		(*Command_ExpireDevices)(nil),
 		(*Command_MoveCoordinator)(nil),
 		(*Command_AdmitDevices)(nil),
 		(*Command_RecordWeights)(nil),
@@ -22315,7 +22515,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   254,
+			NumMessages:   256,
 			NumExtensions: 0,
 			NumServices:   20,
 		},

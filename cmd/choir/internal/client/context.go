@@ -136,7 +136,8 @@ func Open(dir string) (*Federation, error) {
 }
 
 // PersonRoles lists the user roles, in the order in which a context is searched for a credential.
-var PersonRoles = []seal.Role{seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor}
+var PersonRoles = []seal.Role{seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor,
+	seal.RoleEnroller}
 
 // LoadCredential reads the user's certificate and key from the context.
 func (f *Federation) LoadCredential() error {

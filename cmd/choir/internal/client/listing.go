@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
 )
@@ -21,6 +23,8 @@ type Listing[E, T any] struct {
 	Row       func(E) T
 	Head      []string // column headers
 	Cells     func(T) []any
+	// Omitted optionally returns a line that summarises the entries that Get omits, or "".
+	Omitted func(context.Context, *Federation) string
 }
 
 // Print fetches the list, prints it in the selected output format, and returns the rows.
@@ -42,5 +46,13 @@ func (l Listing[E, T]) Print(ctx context.Context, t *cli.Terminal, c ListFlags) 
 	if c.JSON() {
 		return rows, cli.PrintJSON(t.Out, map[string]any{l.Key: rows})
 	}
-	return rows, table.Print(t.Out, l.EmptyText)
+	omitted := ""
+	if l.Omitted != nil {
+		omitted = l.Omitted(ctx, f)
+	}
+	err = table.Print(t.Out, cmp.Or(omitted, l.EmptyText))
+	if err == nil && omitted != "" && len(rows) > 0 {
+		_, err = fmt.Fprintln(t.Out, omitted)
+	}
+	return rows, err
 }

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/node"
@@ -88,7 +89,8 @@ func newNodeRow(n *choirv1.NodeStatus) nodeRow {
 // Run lists nodes.
 func (c *nodesCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	nodes, err := client.Listing[*choirv1.NodeStatus, nodeRow]{
-		Key: "nodes", EmptyText: "no nodes", Get: (*client.Federation).Nodes, Row: newNodeRow,
+		Key: "nodes", EmptyText: "no nodes", Omitted: describeDevices,
+		Get: (*client.Federation).Nodes, Row: newNodeRow,
 		Head: []string{"NODE", "STATE", "PARTICIPATION", "ROUNDS CHARGED", "PROTOCOL", "VERSION",
 			"LAST CONTACT", "CERTIFICATE EXPIRES", "EPSILON", "SERVES", "LABELS"},
 		Cells: func(n nodeRow) []any {
@@ -103,6 +105,15 @@ func (c *nodesCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	printNodeNotes(t.Out, nodes)
 	return nil
+}
+
+// describeDevices counts the devices, which the table omits. It returns "" if it finds none.
+func describeDevices(ctx context.Context, f *client.Federation) string {
+	s, err := f.Operators().GetStatus(ctx, &choirv1.StatusRequest{})
+	if err != nil || s.Devices == 0 {
+		return ""
+	}
+	return overview.DescribeDevices(s.Devices, s.DevicesOnline)
 }
 
 // printNodeNotes prints the details that do not fit in the table.

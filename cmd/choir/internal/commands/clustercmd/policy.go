@@ -76,6 +76,9 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil && !changes {
 		return client.Explain(err)
 	}
+	if device := o.Policy.HighestDevice; device != nil {
+		nodes = append(nodes, device)
+	}
 	spending, maxEpsilon := []view.Spending{}, 0.0
 	for _, n := range nodes {
 		spending, maxEpsilon = append(spending, view.SpendingOfStatus(n)), max(maxEpsilon, n.Epsilon)

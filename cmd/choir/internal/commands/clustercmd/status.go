@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -74,6 +75,9 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"root": root, "root_expires": rootExpiry, "officers": officers,
 			"protocol": protocol.Of(s.Protocol),
 		}
+		if s.Devices > 0 {
+			all["devices"], all["devices_online"] = s.Devices, s.DevicesOnline
+		}
 		if s.Unconfirmed != "" {
 			all["unconfirmed"], all["unread"] = s.Unconfirmed, s.Unread
 		}
@@ -119,6 +123,9 @@ func printStatus(
 	if s.Applied > 0 || s.Unread == 0 {
 		fmt.Fprintf(w, "%d log entries applied, %d audit records, %d nodes, protocol %d\n", s.Applied,
 			s.Records, s.Nodes, protocol.Of(s.Protocol))
+	}
+	if s.Devices > 0 {
+		fmt.Fprintln(w, overview.DescribeDevices(s.Devices, s.DevicesOnline))
 	}
 	away := func(r *choirv1.ReplicaStatus) bool { return r.State == "unreachable" }
 	if s.Unread > 0 && slices.ContainsFunc(s.Replicas, away) {

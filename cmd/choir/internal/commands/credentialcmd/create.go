@@ -25,7 +25,7 @@ type createCommand struct {
 	client.ContextFlag
 	client.RootFlags
 	cli.OutputFlag
-	Role    string        `arg:"" help:"${enum}." enum:"operator,officer,auditor"`
+	Role    string        `arg:"" help:"${enum}." enum:"operator,officer,auditor,enroller"`
 	Name    string        `help:"The user's name. Default: the name in the request, or in the credential being renewed." placeholder:"NAME"`
 	Out     string        `help:"Directory of the new context; it must be empty or not exist." placeholder:"DIR" type:"path"`
 	Request string        `help:"Issue a certificate for the key in this request instead of generating a key. --out then names the certificate file." placeholder:"FILE" type:"path"`
@@ -40,6 +40,9 @@ func (createCommand) Help() string {
 new context for the user to --out; the user must keep the key in it secret. Officers generate their
 own key with choir credential request and send you the request. To replace a lost credential, create
 a new one and revoke the lost one. --renew extends the credential in this context.
+
+An enroller is the server of a mobile app. It can run choir token create --role device, and nothing
+else.
 
 Example: choir credential create operator --name ada --root-key root.key --out ada-context`
 }

@@ -24,7 +24,7 @@ import (
 type requestCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Role string        `arg:"" help:"${enum}." enum:"operator,officer,auditor"`
+	Role string        `arg:"" help:"${enum}." enum:"operator,officer,auditor,enroller"`
 	Name string        `help:"Your name." required:"" placeholder:"NAME"`
 	Out  string        `help:"The request file to write." required:"" placeholder:"FILE" type:"path"`
 	Wait time.Duration `help:"Wait this long for the certificate file to appear, and then install it. The certificate is expected at the --out path, with the extension changed to .crt." placeholder:"DURATION"`

@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/protocol"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc/ownerid"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
@@ -31,7 +32,7 @@ type eraseCommand struct {
 	Owner     string        `xor:"id" required:"" help:"The customer's id. It ends up in your shell history; use --owner-file to avoid that." placeholder:"ID"`
 	OwnerFile string        `xor:"id" required:"" help:"File that contains the customer's id; - reads standard input." placeholder:"FILE"`
 	Nodes     []string      `help:"The nodes on which this id identifies the customer." placeholder:"NAME" identifier:""`
-	AllNodes  bool          `help:"Send the order to all current nodes. Use this only if the id identifies the same customer on each."`
+	AllNodes  bool          `help:"Send the order to all current nodes except devices. Use this only if the id identifies the same customer on each."`
 	Again     uint64        `help:"Number of an earlier order to repeat for the same customer. The new order goes to the nodes that have not completed the earlier one, and their confirmations close both orders." placeholder:"ORDER"`
 	Reason    string        `help:"A note for the audit log, such as a ticket number. Do not name any person." placeholder:"TEXT"`
 	Wait      time.Duration `help:"Wait this long for the nodes' signed confirmations, and list them." placeholder:"DURATION"`
@@ -233,17 +234,19 @@ func (c *eraseCommand) targetNodes(ctx context.Context, f *client.Federation) ([
 		}
 	}
 	for _, name := range c.Nodes {
-		if !slices.Contains(members, name) {
+		// Devices are not listed, so the coordinator checks their names.
+		if !slices.Contains(members, name) && !device.IsName(name) {
 			return nil, usererr.WithHint(fmt.Errorf("node %.64q is not a member of the federation", name),
 				"run choir cluster nodes to list the members; the owner of a former node can use choir "+
 					"data erase")
 		}
 	}
-	if len(members) == 0 {
-		return nil, errors.New("the federation has no nodes")
-	}
 	if !c.AllNodes {
 		members = c.Nodes
+	}
+	if len(members) == 0 {
+		return nil, usererr.WithHint(errors.New("the federation has no nodes that --all-nodes covers"),
+			"to reach a device, name it with --nodes")
 	}
 	return slices.Compact(slices.Sorted(slices.Values(members))), nil
 }

@@ -18,6 +18,8 @@ type overviewView struct {
 	Nodes      uint32      `json:"nodes"`
 	Present    uint32      `json:"present"`
 	Resting    uint32      `json:"resting"`
+	Devices    uint32      `json:"devices,omitempty"`
+	Online     uint32      `json:"devices_online,omitempty"`
 	Models     []modelView `json:"models"`
 	Concerns   []alertView `json:"concerns"`
 	BlindSpots []string    `json:"blind_spots"`
@@ -75,7 +77,7 @@ type alertView struct {
 
 func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
 	v := overviewView{o.Cluster, cli.Timestamp(o.TimeMs), confirmed, o.Nodes, o.Present, o.Resting,
-		[]modelView{}, []alertView{}, append([]string{}, o.BlindSpots...)}
+		o.Devices, o.DevicesOnline, []modelView{}, []alertView{}, append([]string{}, o.BlindSpots...)}
 	for _, m := range o.Models {
 		v.Models = append(v.Models, newModelView(m))
 	}

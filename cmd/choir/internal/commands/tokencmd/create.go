@@ -20,7 +20,7 @@ import (
 type createCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Role   string            `help:"Role of the machine that joins with the token: ${enum}." enum:"node,coordinator" default:"node"`
+	Role   string            `help:"Role of the machine that joins with the token: ${enum}." enum:"node,device,coordinator" default:"node"`
 	Label  map[string]string `help:"Label to give the node; repeat the flag for several. Jobs can select nodes by label." placeholder:"KEY=VALUE"`
 	Expiry time.Duration     `help:"How long the token is valid, at most 30d." default:"24h" aliases:"expires"`
 	Uses   uint32            `help:"Number of nodes that can join with each token, at most 100000." default:"1"`
@@ -39,6 +39,9 @@ Kubernetes Secret. Each machine generates its own key and joins under the name i
 or else under its host name. choir token show lists the nodes that have joined, and
 choir token revoke prevents further use of the token.
 
+With --role device, the token admits one installation of a mobile app. The app's server can create
+such tokens with an enroller credential. choir token list omits them.
+
 Example: choir token create --uses 500 --expires 30d --label site=ulm --out fleet.token`
 }
 
@@ -53,7 +56,7 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if c.Uses < 1 || c.Uses > 100_000 || c.Uses > 1 && c.Role != "node" {
 		return usererr.Usage(fmt.Sprintf("--uses is %d for a %s token; expected 1 to 100000 for nodes, "+
-			"or 1 for a coordinator", c.Uses, c.Role), "")
+			"or 1 for a coordinator or device", c.Uses, c.Role), "")
 	}
 	for key, value := range c.Label {
 		if key == "" || value == "" {
