@@ -35,7 +35,7 @@ type Algorithm struct {
 	// Public holds unlabelled inputs for strategies that need them on the server. It is nil on
 	// nodes.
 	Public []float32
-	// Privacy holds the job's privacy settings if nodes train with DP-SGD. Otherwise it holds only
+	// Privacy holds the job's privacy settings if the job is private. Otherwise it holds only
 	// the settings for secure aggregation.
 	Privacy Privacy
 	Sparse  bool // whether zeros are omitted from encoded updates
@@ -80,7 +80,8 @@ func (a *Algorithm) Check() error {
 	if err := a.Strategy.Needs().check(); err != nil {
 		return err
 	}
-	if err := cmp.Or(a.checkParts(), a.checkRunningStats(), a.checkSharedNoise()); err != nil {
+	if err := cmp.Or(a.checkCentral(), a.checkParts(), a.checkRunningStats(),
+		a.checkSharedNoise()); err != nil {
 		return err
 	}
 	if s, ok := a.Strategy.(Asynchronous); ok {
@@ -151,7 +152,7 @@ func (a *Algorithm) scalarsLen() int { return scalarDigits*a.scalarCount() + bal
 
 // maxWeight returns the maximum weight of an update.
 func (a *Algorithm) maxWeight() int64 {
-	if a.Strategy.Needs().Uniform {
+	if a.Strategy.Needs().Uniform || mechanism.Central(a.Privacy) {
 		return 1
 	}
 	if p := a.Privacy; mechanism.SharesNoise(p) {

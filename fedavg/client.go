@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/internal/job/family"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/kernel"
@@ -232,6 +233,8 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 		}
 		if a.usesAdaptiveSteps() {
 			c.prepareVector(v, i)
+		} else if mechanism.Central(a.Privacy) {
+			c.scaleToClip(v)
 		}
 		if err := c.quantise(v, q, seed, i); err != nil {
 			return nil, fmt.Errorf("vector %d of the update: %w", i, err)

@@ -27,6 +27,9 @@ type learner interface {
 
 func (a *Algorithm) learner(round uint64) learner {
 	if t := a.tally(round); t != nil {
+		if mechanism.Central(a.Privacy) {
+			return clippedTally{tallyLearner{t}}
+		}
 		return tallyLearner{t}
 	}
 	if mechanism.SharesNoise(a.Privacy) {

@@ -16,6 +16,7 @@ type Privacy = mechanism.Privacy
 const (
 	ProtectNone    = mechanism.None
 	ProtectExample = mechanism.Example
+	ProtectNode    = mechanism.Node
 )
 
 // UpdatesMasked is the value of Privacy.Updates that enables secure aggregation.
@@ -38,10 +39,15 @@ func (s *Settings) applyPrivacy(a *Algorithm) error {
 	switch p := s.Privacy; {
 	case p.Mechanism != "" && p.Mechanism != "none":
 		return setting.Errorf("privacy.mechanism", " is %.40q; expected none", p.Mechanism)
+	case mechanism.Central(p):
+		return s.applyCentral(a)
+	case p.Protects() && a.devices:
+		return setting.Errorf("privacy.protect", " is example, but a device has too few rows to add "+
+			"its own noise; use protect: node")
 	case p.Protects():
 		return s.applyDPSGD(a)
 	case cmp.Or(p.Protect, ProtectNone) != ProtectNone:
-		return setting.Errorf("privacy.protect", " is %.40q; expected example or none", p.Protect)
+		return setting.Errorf("privacy.protect", " is %.40q; expected example, node or none", p.Protect)
 	case p != unprotected:
 		return setting.Errorf("privacy",
 			": epsilon and the other differential privacy settings protect nothing unless you set "+

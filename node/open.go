@@ -118,7 +118,7 @@ func (n *Node) openOrders() error {
 func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error) {
 	w := &training.Trainer{
 		Name: n.id.Name, Key: n.id.Public(), Policy: n.cfg.rules(), Now: n.deps.Now,
-		Tables: n.tables, Examples: examples.NewPool(limits),
+		Tables: n.tables, Examples: examples.NewPool(limits), Log: n.deps.Log,
 		Rand: n.deps.Chance, Algorithm: n.deps.Algorithm, Host: n.env.host, Tensors: n.env.tensors,
 		EpochClock: n.env.epochClock, Consent: n.cfg.consent(), Personalise: n.cfg.Personalise,
 	}

@@ -27,7 +27,18 @@ func deviceBuiltins() []Builtin {
 	loans.Name, loans.Data.Name = "devices-loans", "loans"
 	loans.Source = "Li, Mickel and Taylor 2018, built in: loans to small firms, on 600 devices"
 
+	counts := items
+	counts.Name, counts.Rounds, counts.Compression = "devices-private-counts", 0, fedavg.Compression{}
+	counts.Privacy = fedavg.Privacy{Protect: fedavg.ProtectNode, Epsilon: 8}
+
+	private := counts
+	private.Name, private.Data.Name = "devices-private-shoppers", "shoppers"
+	private.Source = "Sakar et al. 2019, built in: sessions in a web shop, on 2,100 devices"
+	private.Partition = partition.Settings{Nodes: 2100}
+
 	return []Builtin{
+		{Experiment: counts, Expected: []Expected{expectClaim("HR@10 of at least 0.13")}},
+		{Experiment: private, Expected: []Expected{expectClaim("an AUC of at least 0.85")}},
 		{Experiment: items, Expected: []Expected{
 			expectClaim("HR@10 0.2806 for a pooled network, 0.0358 for the popularity baseline")}},
 		{Experiment: shoppers, Expected: []Expected{expectClaim("a mean AUC of at least 0.92")}},

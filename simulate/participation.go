@@ -92,6 +92,8 @@ type cohortSampler struct {
 	payload     payloadSize
 	last        participation
 	lastSampled map[int]int // last round in which each node was sampled, by node index
+	// contributions counts the rounds that each device has paid for under central noise.
+	contributions map[string]int
 }
 
 // newCohortSampler creates a sampler, and chooses each node's speed, bandwidth and time zone at
@@ -210,7 +212,7 @@ func (c *cohortSampler) round(number int) *participation {
 func (c *cohortSampler) sampleNext() {
 	t := c.trial
 	m := participation{number: c.last.number + 1, begin: c.last.end}
-	names := c.available(m.begin)
+	names := c.withBudget(c.available(m.begin))
 	goal := min(t.cohortSizeIn(m.number), len(names))
 	seed := t.seed(m.number)
 	want := overSelected(goal, t.exp.Fleet.OverSelection, len(names))

@@ -41,6 +41,11 @@ func (t *trial) planPrivacy() (err error) {
 	if err != nil || !t.exp.Privacy.Protects() {
 		return err
 	}
+	if mechanism.Central(t.exp.Privacy) {
+		t.exp.Privacy.Statistics = t.data.TrainRows != nil && protect.HasStatistics(t.data.Schema)
+		t.privacy = centralNoise{t}
+		return nil
+	}
 	if t.exp.Privacy.User != "" && (t.data.TrainRows == nil || t.result.Fidelity == System) {
 		return setting.Errorf("privacy.user", " requires tabular data and the math fidelity")
 	}
@@ -124,17 +129,22 @@ func (t *dpSGD) runStatisticsRound() error {
 	if t.data.TrainRows == nil {
 		return nil
 	}
-	if t.distorter != nil || t.algorithm.Public != nil {
-		return setting.Errorf("privacy",
-			": in an experiment, noised statistics cannot be combined with feature noise or public rows")
-	}
 	sum := fedavg.NewSum(fedavg.Shape{Scalars: schema.StatLen()})
 	for _, e := range t.entries {
 		if err := sum.Add(e.Update(fedavg.MaxWeight)); err != nil {
 			return err
 		}
 	}
-	stats, err := protect.Of(p).Statistics(schema, sum)
+	return t.standardise(sum)
+}
+
+// standardise computes the features of all rows from the noised sum of a statistics round.
+func (t *trial) standardise(sum *fedavg.Sum) error {
+	if t.distorter != nil || t.algorithm.Public != nil {
+		return setting.Errorf("privacy",
+			": in an experiment, noised statistics cannot be combined with feature noise or public rows")
+	}
+	stats, err := protect.Of(t.exp.Privacy).Statistics(t.data.Schema, sum)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/job/mechanism"
+	"choir.example/internal/job/protect"
 	"choir.example/internal/job/trainer"
 	"choir.example/model"
 	"choir.example/privacy/secagg"
@@ -170,7 +172,7 @@ func (m *mathRound) run(
 			return nil, err
 		}
 	}
-	c.Each = m.updates
+	c.Sum, c.Each = t.noiseSum(c.Sum, c.Round), m.updates
 	if t.algorithm.Trusts() {
 		work := fedavg.Work{Global: m.global, Shared: m.shared, Steps: m.steps,
 			Seed: seeds.Derive("choir/trusted/v1", m.seed, "", uint64(m.number))}
@@ -252,6 +254,10 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
 			Seed: w.trial.nodeSeed(m.number, p.name), Steps: m.steps,
 		})
+		if mechanism.Central(w.trial.exp.Privacy) &&
+			(errors.Is(err, model.ErrDiverged) || errors.Is(err, model.ErrEmpty)) {
+			u, err = protect.Zeros(w.trial.algorithm.ShapeIn(uint64(m.number))), nil
+		}
 		if err == nil && !m.needsAllUpdates {
 			w.trial.sent.Add(int64(u.Bytes()))
 			err = w.sum.AddWithin(u, w.client.Changed())

@@ -50,5 +50,5 @@ func (d *Description) defaultsToCodec(had bool) bool {
 	// full.
 	single := d.Rounds == 1 && (d.Every == 0 || d.FamilyPart().Rounds == 1)
 	saves := d.Rounds > 0 && !(single && mechanism.MasksOf(d.Privacy).On)
-	return (saves || had) && !IsPrivateAndMasked(&d.Settings)
+	return (saves || had) && !IsPrivateAndMasked(&d.Settings) && !mechanism.Central(d.Privacy)
 }

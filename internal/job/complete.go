@@ -74,6 +74,7 @@ func (d Description) Complete(b Basis) Description {
 	if b.Coarse && HasCodec(&d.Settings) && d.Architecture.Name == model.TreesName {
 		d.Compression.Histograms = cmp.Or(d.Compression.Histograms, family.CoarseHistograms)
 	}
+	d.completeCentral(b)
 	d.completeDeviceRounds(b)
 	d.completeCohort(b)
 	if d.GateAnswers == nil && b.Schema != nil && !b.LegacyDefaults && !b.SharedOnly &&

@@ -20,6 +20,9 @@ import (
 // s may still have an architecture, inherited from the release that the job starts from. That
 // architecture is used only to choose the optimiser.
 func settingsFor(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
+	if mechanism.Central(s.Privacy) {
+		return centralSettings(schema, s)
+	}
 	chosen, private := architectureFor(schema, s.Privacy), s.Privacy.Protects()
 	switch {
 	case readsVectors(schema) && private:

@@ -34,7 +34,7 @@ type trainingLength struct {
 // lengthFor returns the training length of a job whose settings are derived from its schema.
 func lengthFor(schema *schemas.Schema, p fedavg.Privacy) trainingLength {
 	switch {
-	case p.Protects() && readsVectors(schema):
+	case mechanism.DPSGD(p) && readsVectors(schema):
 		return trainingLength{rounds: privateEncoderRounds}
 	// A private job cannot stop early, because its nodes send no evaluations of the model.
 	case p.Protects():

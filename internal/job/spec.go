@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/job/protect"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -94,6 +95,10 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 	if err := d.checkPersonalise(schema); err != nil {
 		return nil, err
 	}
+	if mechanism.Central(d.Privacy) && d.Every != 0 {
+		return nil, mechanism.NotCentral("every", "a device's budget is never renewed")
+	}
+	d.Privacy.Statistics = mechanism.Central(d.Privacy) && protect.HasStatistics(schema)
 	s := &choirv1.JobSpec{}
 	for _, b := range d.bindings(s) {
 		if err := b.write(); err != nil {

@@ -39,6 +39,10 @@ type Account struct {
 	Days map[string]*Days `json:",omitempty"`
 	// Renews is true if a job update has allowed the statistics round to run again.
 	Renews bool `json:",omitempty"`
+
+	// Central is true if the coordinators add the noise. Every attempt then has a new noised sum, and
+	// costs one round. If Statistics is true, this includes attempts at the statistics round.
+	Central, Statistics bool `json:",omitempty"`
 }
 
 // Paid counts the rounds of one job on which a node has spent privacy budget.
@@ -85,6 +89,9 @@ func newAccount(t *JobTerms) *Account {
 	a.Most = int64(sort.Search(maxRounds, func(n int) bool {
 		return !a.Cost(int64(n) + 1).Within(dp.Price(t.Budget))
 	}))
+	if mechanism.Central(p) {
+		a.Central, a.Statistics, a.Most = true, p.Statistics, min(a.Most, int64(p.Contributions))
+	}
 	return a
 }
 
@@ -173,9 +180,9 @@ func (r *RoundOpened) priced() pricedRound {
 }
 
 // attemptBill returns the privacy cost of one attempt at a round for one node. A repeated attempt
-// normally costs nothing, because the node resends the same bytes. There are two exceptions:
+// normally costs nothing, because the node resends the same bytes. There are these exceptions:
 //
-//   - In a job with shared noise, each attempt draws fresh noise.
+//   - In a job with shared or central noise, each attempt draws fresh noise.
 //   - In a job that reads only recent days, an attempt on a new day reads different rows.
 func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill {
 	b := bill{window: a.window(day), entry: !s.entered}
@@ -185,7 +192,7 @@ func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill
 		b.entry = round.statistics && !again
 	}
 	switch {
-	case !round.statistics && (!again || a.Shared):
+	case !round.statistics && (!again || a.Shared || a.Central), a.Statistics:
 		b.rounds = 1
 	case b.entry && s.days != nil && s.days.Entry.Most(b.window) > 0:
 		b.rounds = a.entryInRounds()
@@ -274,9 +281,9 @@ func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 // could have read the row. Rows that arrived after those days are not charged.
 func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (bills []bill) {
 	rest := int64(min(r.To-min(r.To, max(r.After, s.Last)), maxRounds))
-	// With shared noise, every attempt spends privacy budget. The restore may have lost any number
+	// With shared or central noise, every attempt spends budget. The restore may have lost any number
 	// of attempts, so charge the maximum.
-	if a.Shared {
+	if a.Shared || a.Central {
 		rest = maxRounds
 	}
 	if a.Window == 0 {

@@ -214,7 +214,7 @@ func (r *JobTerms) checkPrices() error {
 	entry, round := dp.Prices(mechanism.WithoutPeers(p))
 	switch {
 	case exceeds(entry, dp.Price(r.EntryPrice), 2),
-		exceeds(round, dp.Price(r.RoundPrice), int64(p.Steps+min(p.Window, 1))):
+		exceeds(round, dp.Price(r.RoundPrice), int64(max(p.Steps, 1)+min(p.Window, 1))):
 		return errors.New("the recorded privacy costs are lower than the mechanism's actual costs")
 	case mechanism.SharesNoise(p) && int(r.Masks.HideAmong) < mechanism.MasksOf(p).HideAmong:
 		return errors.New("the shared noise is calibrated for a higher hide_among than the job has")

@@ -156,6 +156,10 @@ func tenths(i int) int64 {
 // Audits recompute these costs, so a change to this function must never increase them for the same
 // settings.
 func Prices(p mechanism.Privacy) (entry, round Price) {
+	// Devices choose when to check in, so there is no sampling. Their statistics cost a round.
+	if mechanism.Central(p) {
+		return Price{}, Gaussian(p.NoiseMultiplier, 1)
+	}
 	round = Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))
 	// Some jobs read only the rows of recent days, so their row count changes over time. Each round
 	// of such a job reports a new noised row count, which also costs privacy budget.

@@ -110,7 +110,9 @@ func (in *Intake) Receive(
 	defer done()
 	u := &upload{intake: in, stream: stream, header: h, node: node}
 	return u.take(queue, func(envelope *spooledEnvelope) (*Update, error) {
-		in.cfg.CountBytes(int(envelope.size()))
+		if j := r.State.Jobs[r.Job]; j == nil || !j.Declared().Central() {
+			in.cfg.CountBytes(int(envelope.size()))
+		}
 		return in.verify(r, node, h, envelope)
 	})
 }

@@ -39,12 +39,14 @@ func New(name string, s func() *state.State) *Meter {
 }
 
 // Of returns the traffic counter of a job. It returns nil if the job does not exist, or if the
-// federation's protocol version is too old to record traffic.
+// federation's protocol version is too old to record traffic. It also returns nil under central
+// noise, where sizes and times must not be published.
 func (m *Meter) Of(job string) *Counter {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.state()
-	if s.Jobs[job] == nil || !protocol.Measurements.In(s.Speaks()) {
+	if s.Jobs[job] == nil || !protocol.Measurements.In(s.Speaks()) ||
+		s.Jobs[job].Declared().Central() {
 		return nil
 	}
 	if m.byJob[job] == nil {

@@ -108,6 +108,9 @@ func (p *Tracker) Slow(
 		if at := attempt.Of(one.Progress.GetKey()); at.Job != id.Job || at == id {
 			reported.Progress, reported.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
 		}
+		if j := s.Jobs[one.Progress.GetKey().GetJob()]; j != nil && j.Declared().Central() {
+			reported.Progress, reported.StalledMs = nil, 0
+		}
 		slow = append(slow, reported)
 	}
 	slices.SortStableFunc(slow, func(a, b *choirv1.SlowNode) int {

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -32,6 +33,11 @@ func PrivacyWarnings(s *state.State, j *state.Job) []string {
 }
 
 func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (all []string) {
+	if j.Declared().Central() {
+		if a, err := jobspec.Algorithm(spec); err == nil { // the submission has checked it
+			all = protect.FleetWarnings(a, int(spec.Rounds), int(spec.Goal), s.DeviceCount())
+		}
+	}
 	served, isServed := s.Newest(spec.Model)
 	switch {
 	case spec.Start != nil && !s.AvoidsPlain(spec):

@@ -7,6 +7,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
@@ -41,6 +42,10 @@ func (rs *Rounds) storeResult(
 		m.statistics, err = rs.storeQueryResult(ctx, p, rs.Latest(job, r), all.sum)
 		return m, err
 	}
+	if p.Declared.Central() {
+		background.Wait() // the noise overwrites the exact sum
+		all.sum = noiseSum(p, r, all.sum)
+	}
 	switch r.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return rs.storeStatistics(ctx, p, j.Model, all.total())
@@ -50,6 +55,17 @@ func (rs *Rounds) storeResult(
 		}
 	}
 	return m, err
+}
+
+// noiseSum adds central noise to a round's sum. A new leader may draw it again, but only one result
+// becomes public: blobs are served only once a committed CloseRound names them, and an attempt closes
+// at most once. A restore abandons the attempt, and devices pay again for the next one.
+func noiseSum(p *ParsedJob, r *state.Round, exact *fedavg.Sum) *fedavg.Sum {
+	round := r.Number
+	if r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
+		round = 0
+	}
+	return protect.NoiseSum(p.Algorithm, exact, round, int(p.spec.Goal), protect.RandSource{})
 }
 
 // storeStatistics computes and stores the federated statistics and the initial model. If `start` is

@@ -105,7 +105,7 @@ func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 	// DP-SGD needs six more float32-sized copies of the parameters: one for the gradient of a
 	// single row or user, two for the float64 sum, two for the int64 noise, and one for the integer
 	// result.
-	if a.Privacy.Protect != "" {
+	if mechanism.DPSGD(a.Privacy) {
 		copies, bytes = copies+6, bytes+3*frozen
 	}
 	// Some strategies send the coordinator's state to the nodes along with the model. A node then

@@ -22,8 +22,8 @@ import (
 type Declared struct {
 	Family     capability.Part
 	Protection protection
-	// Privacy is a partial copy of the job's privacy settings. Only its `Protect` and `Window`
-	// fields are set.
+	// Privacy is a partial copy of the job's privacy settings. Only its `Protect`, `Window` and
+	// `Statistics` fields are set.
 	Privacy fedavg.Privacy
 	Terms   string // the privacy settings as they appear in the job terms
 	// LeastEvaluated is the minimum number of nodes that must have evaluated at least one example
@@ -91,7 +91,8 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		a = model.Architecture{}
 	}
 	_ = json.Unmarshal(sections.Privacy, &privacy)
-	p := fedavg.Privacy{Protect: privacy.Protect, Window: privacy.Window}
+	p := fedavg.Privacy{Protect: privacy.Protect, Window: privacy.Window,
+		Statistics: privacy.Statistics}
 	unvalidated := len(spec.GetValidation()) == 0
 	d := Declared{Family: familyOf(spec, model.Head{Recommend: sections.Recommend}.Family(a)),
 		Protection: protectionOf(p), Privacy: p, Terms: mechanism.None,

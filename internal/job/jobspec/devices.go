@@ -28,6 +28,9 @@ func (d Declared) DeviceGoal(spec *choirv1.JobSpec, kind choirv1.RoundKind, roun
 	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN && (spec.Goal == 0 || counts) {
 		return AllDevices
 	}
+	if kind == choirv1.RoundKind_ROUND_KIND_STATISTICS && d.Central() && !d.Privacy.Statistics {
+		return spec.MinimumCohort // the updates are empty
+	}
 	return cmp.Or(spec.Goal, max(DefaultDeviceGoal, spec.MinimumCohort))
 }
 

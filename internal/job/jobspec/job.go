@@ -87,7 +87,7 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 		j.compared = len(j.Declared.Variants(spec))
 	}
 	if err := cmp.Or(j.checkPopulation(spec, settings.Privacy),
-		j.Declared.checkMaskedDevices(spec), j.checkParts(spec),
+		j.Declared.checkMaskedDevices(spec), j.checkParts(spec), j.checkCentral(spec),
 		j.checkBaskets(spec), j.Declared.CheckCohort(spec)); err != nil {
 		return j, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
@@ -228,6 +228,9 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	}
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
+		if j.Declared.Central() {
+			return protect.StatisticsShape(j.Schema)
+		}
 		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(), Coded: j.Adaptive,
 			// Non-standard input encodings add histograms to the statistics. The histograms are
 			// mostly zeros, so a sparse update is smaller.

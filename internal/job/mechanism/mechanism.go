@@ -17,12 +17,13 @@ import (
 type Privacy struct {
 	// only "none" is accepted; to enable differential privacy, use the protect setting
 	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"`
-	// maximum L2 norm of an update; 0 disables clipping. With differential privacy, it is instead
-	// the maximum norm of one row's or user's gradient, and defaults to 1
+	// maximum L2 norm of an update; 0 disables clipping. With protect: example, it is instead
+	// the maximum norm of one row's or user's gradient, and defaults to 1. With protect: node, it
+	// defaults to 0.1
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
 
-	// the value "example" enables differentially private training (DP-SGD), and "none" disables it;
-	// default: none
+	// differential privacy: "example" protects each row or user (DP-SGD), "node" protects each
+	// device and trusts the coordinators (DP-FedAvg), and "none" disables it; default: none
 	Protect string `json:"protect,omitempty" yaml:"protect"`
 	// column that identifies users, so that all rows of a user are protected together; default:
 	// each row is protected individually
@@ -61,16 +62,23 @@ type Privacy struct {
 	// cipher that generates the masks: aes, or chacha20 for processors without AES instructions;
 	// default: aes
 	Cipher string `json:"cipher,omitempty" yaml:"cipher"`
+
+	// for protect: node: maximum number of rounds to which one device contributes
+	Contributions int `json:"contributions,omitempty" yaml:"contributions" usual:"1"`
+	// Statistics is true if a job with protect: node collects column statistics, which cost a device
+	// one contribution. Otherwise its statistics round is empty and free.
+	Statistics bool `json:"statistics,omitempty" yaml:"-"`
 }
 
 // Values of Privacy.Protect.
 const (
 	None    = "none"
 	Example = "example"
+	Node    = "node"
 )
 
-// Protects reports whether nodes train with differential privacy.
-func (p Privacy) Protects() bool { return p.Protect == Example }
+// Protects reports whether the job has differential privacy of any kind.
+func (p Privacy) Protects() bool { return DPSGD(p) || Central(p) }
 
 // Values of Privacy.Clipping. An empty string also means plain clipping if Privacy.Clip is not
 // zero. protect.Plan stores plain clipping in that form, because older versions of choir reject the
@@ -84,7 +92,7 @@ const (
 // clipping adds to predicted probabilities and means. It works both before and after protect.Plan
 // has filled in the defaults.
 func Calibrates(p Privacy) bool {
-	return p.Protects() && (p.Clipping == CalibratedClipping || p.Clipping == "" && p.Clip == 0)
+	return DPSGD(p) && (p.Clipping == CalibratedClipping || p.Clipping == "" && p.Clip == 0)
 }
 
 func checkClipping(p Privacy) error {
@@ -110,20 +118,30 @@ const (
 	MaxDelta = 1e-2
 )
 
-// Check returns an error unless p holds valid DP-SGD settings whose defaults have been filled in by
+// Check returns an error unless p holds valid private settings whose defaults have been filled in by
 // protect.Plan.
 func Check(p Privacy) error {
-	return cmp.Or(setting.CheckRange("privacy.epsilon", p.Epsilon, .001, 1000),
-		setting.CheckRange("privacy.delta", p.Delta, 1e-12, MaxDelta),
-		setting.CheckRange("privacy.clip", p.Clip, 1e-6, 1e6),
+	if Central(p) {
+		return checkCentral(p)
+	}
+	if p.Contributions != 0 || p.Statistics {
+		return setting.Errorf("privacy.contributions", " applies only to protect: node; remove it")
+	}
+	return cmp.Or(checkGaussian(p),
 		setting.CheckRange("privacy.sample_rate", p.SampleRate, 1e-6, 1),
 		setting.CheckRange("privacy.steps", float64(p.Steps), 1, 1e5),
-		setting.CheckRange("privacy.noise_multiplier", p.NoiseMultiplier, MinNoise, MaxNoise),
 		setting.CheckRange("privacy.statistics_noise", p.StatisticsNoise, MinNoise, MaxNoise),
 		checkClipping(p), checkShared(p), checkWindow(p))
 }
 
-// Kind describes one kind of protection: none, DP-SGD, or DP-SGD with shared noise.
+func checkGaussian(p Privacy) error {
+	return cmp.Or(setting.CheckRange("privacy.epsilon", p.Epsilon, .001, 1000),
+		setting.CheckRange("privacy.delta", p.Delta, 1e-12, MaxDelta),
+		setting.CheckRange("privacy.clip", p.Clip, 1e-6, 1e6),
+		setting.CheckRange("privacy.noise_multiplier", p.NoiseMultiplier, MinNoise, MaxNoise))
+}
+
+// Kind describes one kind of protection: none, DP-SGD, DP-SGD with shared noise, or central noise.
 type Kind struct {
 	Part capability.Part
 	// name of the noise mechanism in the audit log and the node's records, such as "gaussian"
@@ -159,6 +177,8 @@ func Of(p Privacy) Kind {
 	switch {
 	case SharesNoise(p):
 		return sharedNoiseKind
+	case Central(p):
+		return centralKind
 	case p.Protects():
 		return dpSGDKind
 	}
@@ -172,6 +192,8 @@ func guarantee(p Privacy) string {
 // Unit describes the privacy unit of a private job: the data whose presence the guarantee hides.
 func Unit(p Privacy) string {
 	switch {
+	case Central(p):
+		return "all rows of one installation"
 	case p.User != "" && p.Window > 0:
 		return fmt.Sprintf("the rows of one %q that reached one node on one day", p.User)
 	case p.User != "":

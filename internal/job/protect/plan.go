@@ -8,6 +8,8 @@
 //
 // Two data sets are neighbours if they differ by one privacy unit, which is either one row or all
 // rows of one user. The caller is responsible for recording the budget that is spent.
+//
+// With protect: node, the unit is a device, and the leader adds the noise with [NoiseSum].
 package protect
 
 import (
@@ -67,14 +69,17 @@ func (s dpSGD) plan(rounds int) (fedavg.Privacy, error) {
 	}
 	planned := withMaxNoise(p, rounds)
 	if p.NoiseMultiplier == 0 {
-		planned.NoiseMultiplier = searchMin(mechanism.MinNoise, mechanism.MaxNoise,
-			func(multiplier float64) bool {
-				q := planned
-				q.NoiseMultiplier = multiplier
-				return withinBudget(q, rounds)
-			})
+		planned.NoiseMultiplier = minMultiplier(planned, rounds)
 	}
 	return planned, nil
+}
+
+// minMultiplier returns the smallest noise multiplier that keeps the rounds within epsilon.
+func minMultiplier(p fedavg.Privacy, rounds int) float64 {
+	return searchMin(mechanism.MinNoise, mechanism.MaxNoise, func(multiplier float64) bool {
+		p.NoiseMultiplier = multiplier
+		return withinBudget(p, rounds)
+	})
 }
 
 // withMaxNoise fills in the noise levels that p does not set. Gradients get the largest allowed

@@ -38,6 +38,9 @@ type Protection interface {
 
 // Of returns the protection that the settings select.
 func Of(p fedavg.Privacy) Protection {
+	if mechanism.Central(p) {
+		return central{p}
+	}
 	if p.Protects() {
 		return dpSGD{p}
 	}

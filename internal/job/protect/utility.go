@@ -53,7 +53,7 @@ const (
 // σ·√(P/K).
 func (t Training) UnitsNeeded() float64 {
 	p, s := t.Privacy, t.Schema
-	if !p.Protects() || s == nil || s.Image != nil || s.LabelColumn().Kind == schemas.ID ||
+	if !mechanism.DPSGD(p) || s == nil || s.Image != nil || s.LabelColumn().Kind == schemas.ID ||
 		t.Rounds < 1 {
 		return 0
 	}

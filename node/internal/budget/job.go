@@ -129,6 +129,9 @@ const windowHint = "the node resumes when the days whose budget is exhausted hav
 // checks the whole cost of such a job.
 func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 	p := j.Privacy
+	if j.Declared.Central() {
+		return l.checkContribution(j)
+	}
 	a, entered := l.current().account(j)
 	if !entered && p.Window == 0 {
 		return nil

@@ -85,7 +85,8 @@ func readJournal(dir string) (j *Journal, damaged bool, _ error) {
 func HasSentNoised(dir string) bool {
 	// A read error can be ignored here, because Open reports it when the node starts.
 	b, _ := os.ReadFile(filepath.Join(dir, journalFile))
-	return bytes.Contains(b, []byte(`"mechanism":"gaussian"`))
+	return bytes.Contains(b, []byte(`"mechanism":"gaussian"`)) ||
+		bytes.Contains(b, []byte(`"mechanism":"central-gaussian"`))
 }
 
 // rewrite writes a new file with one line for each entry.

@@ -52,6 +52,9 @@ type Policy struct {
 	// upper limit on this node's share of the total weight in a masked sum, such as 0.6. The node
 	// leaves a round in which its share could be larger. Implies "updates: masked"
 	MaxShare float64 `json:"max_share,omitempty" yaml:"max_share" usual:"no limit"`
+	// lets jobs with "protect: node" satisfy the "protect", "user" and "epsilon" settings. Their
+	// coordinators see this device's updates without noise, and their epsilon is per installation
+	TrustCoordinators bool `json:"trust_coordinators,omitempty" yaml:"trust_coordinators"`
 }
 
 // Overlap returns how to handle an import that has no key column and overlaps an earlier import. It
@@ -126,6 +129,10 @@ func (p Rules) Allows(job *choirv1.JobSpec, privacy fedavg.Privacy) error {
 		return refusal.Public(reasons.PolicyCohort, p.MinimumCohort, job.MinimumCohort)
 	case p.Protects() && !privacy.Protects():
 		return Forbidden("requires protect: example")
+	case p.Protects() && mechanism.Central(privacy):
+		if !p.TrustCoordinators {
+			return Forbidden("allows protect: node only with trust_coordinators: true")
+		}
 	// The job must protect the same unit as the policy: either single rows, or users identified by
 	// the same column. An epsilon for one unit cannot be compared with a budget for another.
 	case p.Protects() && privacy.User != p.User:

@@ -79,6 +79,9 @@ func (w *Trainer) checkData(job *Spec, schema *schemas.Schema) error {
 	if err := job.backend.check(w, job, schema); err != nil || schema == nil {
 		return err
 	}
+	if job.Declared.Central() { // a device without a suitable table sends zeros
+		return nil
+	}
 	if err := w.checkTable(job, schema); err != nil {
 		return err
 	}

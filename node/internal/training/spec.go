@@ -58,7 +58,9 @@ type Spec struct {
 func readSpec(job *choirv1.JobSpec) *Spec {
 	s := &Spec{JobSpec: job, Declared: jobspec.Declare(job), guard: plainGuard{},
 		backend: builtinBackend{}}
-	if s.IsPrivate() {
+	if s.Declared.Central() {
+		s.guard = centralGuard{}
+	} else if s.IsPrivate() {
 		s.guard = privateGuard{}
 	}
 	if s.Declared.Family.Has(capability.Trainer) && !s.Declared.Query {

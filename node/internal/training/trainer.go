@@ -17,6 +17,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,6 +47,7 @@ type Trainer struct {
 	Key     ed25519.PublicKey
 	Policy  policy.Rules
 	Consent Consent
+	Log     *slog.Logger     // may be nil
 	Now     func() time.Time // the node's clock; if nil, the machine's clock is used
 
 	// Personalise is the node owner's setting, or nil to follow each job's.
@@ -200,8 +202,7 @@ func (w *Trainer) dropBuffers(s *ParsedJob) {
 	}
 }
 
-// compute computes a task's update from one snapshot of the job's table. If rows are erased or
-// expire while it runs, it starts again without them.
+// compute computes a task's update.
 func (w *Trainer) compute(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (u *fedavg.Update, err error) {
@@ -211,8 +212,19 @@ func (w *Trainer) compute(
 	if s.Schema == nil {
 		return s.spec.guard.compute(ctx, w, t, s)
 	}
+	if s.Declared.Central() {
+		return w.contribute(ctx, t, s)
+	}
+	return w.computeFromRows(ctx, t, s, s.spec.guard)
+}
+
+// computeFromRows computes an update from one snapshot of the job's table. If rows are erased or
+// expire while it runs, it starts again without them.
+func (w *Trainer) computeFromRows(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, g guard,
+) (u *fedavg.Update, err error) {
 	for range examples.MaxErasureRetries {
-		if u, err = w.computeOnce(ctx, t, s); !errors.Is(err, store.ErrErased) {
+		if u, err = w.computeOnce(ctx, t, s, g); !errors.Is(err, store.ErrErased) {
 			break
 		}
 	}
@@ -220,7 +232,7 @@ func (w *Trainer) compute(
 }
 
 func (w *Trainer) computeOnce(
-	ctx context.Context, t *choirv1.Task, s *ParsedJob,
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, g guard,
 ) (*fedavg.Update, error) {
 	table, err := w.table(s.Schema)
 	if err != nil {
@@ -249,7 +261,7 @@ func (w *Trainer) computeOnce(
 	if err := w.selectUnusedRows(t, s); err != nil {
 		return nil, err
 	}
-	u, err := s.spec.guard.compute(ctx, w, t, s)
+	u, err := g.compute(ctx, w, t, s)
 	if erased := rows.Err(); erased != nil {
 		return nil, erased
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
 	"choir.example/internal/textencoder/vectors"
@@ -16,7 +17,7 @@ import (
 // otherwise. NoiseNote returns "" for non-private jobs and for jobs that start from an already
 // trained model.
 func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
-	if !s.file.Privacy.Protects() || s.Spec.Start != nil || s.Model != nil {
+	if !mechanism.DPSGD(s.file.Privacy) || s.Spec.Start != nil || s.Model != nil {
 		return ""
 	}
 	j, err := jobspec.Parse(s.Spec, nil)

@@ -150,6 +150,9 @@ func withEpsilon(x simulate.Experiment, epsilon float64) simulate.Experiment {
 	p := &x.Privacy
 	if epsilon > 0 {
 		p.Protect, p.Epsilon, p.NoiseMultiplier, p.StatisticsNoise = fedavg.ProtectExample, epsilon, 0, 0
+		if x.Population != "" {
+			p.Protect = fedavg.ProtectNode
+		}
 	}
 	return x
 }

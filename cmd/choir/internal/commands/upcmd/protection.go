@@ -42,6 +42,7 @@ func gapBetween(has, want fedavg.Privacy) protectionGap {
 		return protectionGap{"differential privacy", true}
 	case want.Epsilon > 0 && want.Epsilon < rounding*has.Epsilon,
 		want.Delta > 0 && want.Delta < has.Delta,
+		mechanism.Central(has) && !mechanism.Central(want),
 		want.User != "" && want.User != has.User,
 		mechanism.SharesNoise(has) && !mechanism.SharesNoise(want):
 		return protectionGap{"stronger differential privacy", true}
