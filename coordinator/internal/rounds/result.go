@@ -58,8 +58,8 @@ func (rs *Rounds) storeResult(
 }
 
 // noiseSum adds central noise to a round's sum. A new leader may draw it again, but only one result
-// becomes public: blobs are served only once a committed CloseRound names them, and an attempt closes
-// at most once. A restore abandons the attempt, and devices pay again for the next one.
+// becomes public: blobs are served only once a committed CloseRound names them, and an attempt
+// closes only once. A restore abandons the attempt, and devices pay again for the next one.
 func noiseSum(p *ParsedJob, r *state.Round, exact *fedavg.Sum) *fedavg.Sum {
 	round := r.Number
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
