@@ -62,7 +62,7 @@ func (c nodesService) Poll(
 		if req.Onward && isCounted(s, req.Working.GetKey(), node) {
 			req.Onward, req.Working = false, nil
 		}
-		reply, err := c.pollReply(s, node, req, ctx.Err() != nil)
+		reply, err := c.pollReply(visibleTo(s, node), node, req, ctx.Err() != nil)
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}

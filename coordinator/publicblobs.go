@@ -70,7 +70,8 @@ func (c *Coordinator) streamPublic(
 		return status.Errorf(codes.NotFound, "%s, which contains this model", state.WhyRecalled(o))
 	}
 	shared := c.blobs.IsShared([32]byte(req.Id))
-	if s, id := c.replica.State(), state.Digest(req.Id); !isPublicBlob(s, id) {
+	s, id := visibleTo(c.replica.State(), caller(ctx).Name), state.Digest(req.Id)
+	if !isPublicBlob(s, id) {
 		if !slices.Contains(liveEncoders(s), id) {
 			return status.Errorf(codes.NotFound, "blob %x does not exist or is not public", req.Id)
 		}

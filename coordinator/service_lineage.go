@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -25,6 +26,9 @@ type lineageService struct {
 func (c *lineageService) Learnt(
 	ctx context.Context, _ *choirv1.LearntRequest,
 ) (*choirv1.LearntReply, error) {
+	if device.IsName(caller(ctx).Name) { // anyone can install an app, and the call is expensive
+		return nil, status.Error(codes.FailedPrecondition, "devices cannot list their contributions")
+	}
 	if !c.reading.TryLock() {
 		return nil, status.Error(codes.Unavailable,
 			"the coordinator is busy reading the audit log for another node; try again later")

@@ -84,6 +84,9 @@ func (c nodesService) GetRelease(
 	if err != nil {
 		return nil, err
 	}
+	if _, ok := visibleTo(c.replica.State(), caller(ctx).Name).Release(rel.Model, rel.Version); !ok {
+		return nil, status.Errorf(codes.NotFound, "model %q has no such release for devices", req.Model)
+	}
 	rel.Proof = c.proof(ctx, rel.Model, rel.Version)
 	if p, err := audit.DecodeProof(rel.Proof); err == nil && req.Head != nil && c.heads != nil {
 		req.Head.Sizes = append(req.Head.Sizes, p.Head.Size)

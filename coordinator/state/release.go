@@ -102,7 +102,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
 		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic,
 		Train: j.Plan.Train, Judge: j.Plan.Judge, Personalise: spec.Personalise,
-		Encoders: EncoderBlobs(spec), Backtest: j.Backtest}
+		Encoders: EncoderBlobs(spec), Backtest: j.Backtest, ForDevices: j.Declared().Devices}
 	if t.tracksRunOutcomes() && spec.EveryMs > 0 {
 		rel.Time = c.TimeMs
 	}

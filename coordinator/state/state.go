@@ -217,6 +217,8 @@ type Release struct {
 	// Backtest is the backtest that the job had when it made the release.
 	Backtest baseline.Backtest `json:",omitzero"`
 
+	// ForDevices is true if a device job made the release. Devices receive no other releases.
+	ForDevices bool `json:",omitempty"`
 	// Personalise is true if each node should adapt this release to its own rows.
 	Personalise bool `json:",omitempty"`
 	// WasPlain is true if the release came from a job that was neither masked nor private. It is

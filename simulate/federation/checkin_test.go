@@ -9,6 +9,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -148,4 +149,31 @@ func TestRecurringDeviceJobReleasesWithOtherDevices(t *testing.T) {
 			t.Errorf("three runs made %d releases: %s", n, f.job("visits").Reason)
 		}
 	})
+}
+
+func TestShopsAndDevicesKeepToTheirOwnJobs(t *testing.T) {
+	tier.Long.Require(t)
+	withDevices(t, 1, visits(t), func(f *deviceFleet) {
+		for _, name := range f.Nodes() {
+			f.must(f.importRows(f.Node(name).Store(), datasets.Parts{Train: noisyRows(f.rng, 30, false),
+				Validation: noisyRows(f.rng, 30, false)}, name))
+		}
+		f.installVisitors(3)
+		f.submit("visits", 8, nil)
+		f.submitFile("app", plainUpdates+"rounds: 1\ngoal: 3\nminimum_validation_rows: 9")
+		f.visit(f.phones, 3, time.Hour, func() bool { return f.finished("visits")() && f.finished("app")() })
+		time.Sleep(time.Minute)
+		for _, b := range logged[*audit.BatchAccepted](f) {
+			for _, u := range b.Accepted {
+				if device.IsName(u.Node) != (b.Job == "app") {
+					t.Errorf("job %s counted %s", b.Job, u.Node)
+				}
+			}
+		}
+		status, err := f.online[0].n.Status()
+		f.must(err)
+		if len(status.Models) != 1 || len(f.status("north").Models) != 2 {
+			t.Errorf("a device serves %+v; expected only the model of its own job", status.Models)
+		}
+	}, func(cfg *FederationConfig) { cfg.Names = []string{"north", "south"} })
 }
