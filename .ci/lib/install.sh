@@ -11,11 +11,14 @@ install_program() {
   gcc) have gcc || apt_install gcc libc6-dev ;;
   browser) have chromium || have google-chrome || apt_install chromium ;;
   systemd) have systemd-analyze || apt_install systemd ;;
-  buildah | curl | openssl | python3 | sqlite3 | wrk) have "$1" || apt_install "$1" ;;
+  buildah | checkstyle | curl | openssl | python3 | sqlite3 | wrk) have "$1" || apt_install "$1" ;;
   pip) python3 -m pip --version || apt_install python3-pip ;;
   npm) have npm node || apt_install nodejs npm ;;
   python-*) install_environment "${1#python-}" ;;
   encoders) in_python libraries fetch_encoders ;;
+  jdk) have javac || apt_install default-jdk-headless ;;
+  maven) have mvn || apt_install maven ;;
+  aapt) have aapt2 || apt_install aapt ;;
   qemu) have qemu-aarch64 qemu-arm || apt_install qemu-user ;;
   llvm) have llvm-mc || apt_install llvm ;;
   cortex-m)
