@@ -39,6 +39,7 @@ var base = []string{
 	"internal/present/plot",
 	"internal/protocol",
 	"internal/reasons",
+	"internal/sortedmap",
 	"internal/telemetry",
 }
 

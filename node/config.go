@@ -371,3 +371,12 @@ func (c Config) rules() policy.Rules { return policy.Rules(c.Policy) }
 // TrainerConfig configures the program that trains and runs external models; see
 // docs/how-to/trainer.md.
 type TrainerConfig = outside.Config
+
+// shares returns how the rows that an app sends are split. A device holds out fewer than a shop,
+// because an evaluation takes as many devices as it needs.
+func (c Config) shares() store.Shares {
+	if c.Device {
+		return store.Shares{Train: 90, Validation: 10}
+	}
+	return store.Shares{}
+}

@@ -173,7 +173,7 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 		return nil
 	}
 	n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
-		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
+		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions, Shares: n.cfg.shares(),
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
 		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RecentPredictionBytes(),
 		RequestBytes: limits.RequestBytes(), Personal: n.personalAdjuster, Encode: n.encoders.EncodeRows,

@@ -54,7 +54,8 @@ func TestDeviceReturnsAfterDaysAndAfterExpiry(t *testing.T) {
 			go func() { served <- n.Serve(ctx) }()
 			defer func() { stop(); must(errors.Join(<-served, n.Close())) }()
 			staysSilent := func() {
-				if time.Sleep(2 * time.Minute); network.Sent("phone") != sent {
+				time.Sleep(2 * time.Minute)
+				if network.Sent("phone") != sent {
 					t.Error("the device used the network outside Work")
 				}
 			}

@@ -46,8 +46,7 @@ func (t *trial) noiseSum(sum *fedavg.Sum, round uint64) *fedavg.Sum {
 	if !mechanism.Central(t.exp.Privacy) {
 		return sum
 	}
-	return protect.NoiseSum(t.algorithm, sum, round, t.cohortSize,
-		protect.Seeded(t.cfg.Seed, "leader"))
+	return protect.NoiseSum(t.algorithm, sum, round, t.cohortSize, t.leaderNoise())
 }
 
 // spent returns the cost to a device that has made all its contributions.

@@ -123,7 +123,8 @@ func (t *trial) validate(
 func (t *trial) validateFinal(
 	ctx context.Context, made uint64, params []float32,
 ) (p stopping.Point, err error) {
-	if round := t.result.Rounds + 1; t.exp.forDevices() {
+	round := t.result.Rounds + 1
+	if t.exp.forDevices() {
 		p, _, err = t.validateOn(ctx, made, params, t.finalEvaluators(round))
 	} else {
 		p, _, err = t.validate(ctx, made, params, round)

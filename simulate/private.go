@@ -102,6 +102,8 @@ func (t *trial) noiseSource(node int) protect.RandSource {
 	return protect.Seeded(t.cfg.Seed, t.names[node])
 }
 
+func (t *trial) leaderNoise() protect.RandSource { return protect.Seeded(t.cfg.Seed, "leader") }
+
 // rowsOf returns a node's rows, or nil if the data is not tabular.
 func (t *trial) rowsOf(node int) (rows []schemas.Row) {
 	for i := 0; t.data.TrainRows != nil && i < len(t.parts[node]); i++ {

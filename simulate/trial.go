@@ -181,6 +181,9 @@ func (t *trial) buildAlgorithm() (err error) {
 		}
 	}
 	t.algorithm, err = s.Algorithm(t.data.Train.Input, t.data.Train.Classes, t.data.Tables...)
+	if err == nil && t.exp.forDevices() {
+		t.algorithm.WeightCap = job.DeviceWeightCap
+	}
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,8 @@ import (
 
 // Defaults for the rounds of a device job.
 const (
+	// DeviceWeightCap keeps one device with many rows from outweighing the rest of its round.
+	DeviceWeightCap     = 256
 	deviceMinimumCohort = 10
 	// On this many rows, an accuracy or a hit rate has a standard error of at most 0.035.
 	deviceValidationRows = 200
@@ -30,6 +32,9 @@ func (d *Description) completeDeviceRounds(b Basis) {
 	// A model of counts has only one or two rounds, so these take every device.
 	if counts := d.FamilyPart().Rounds > 0; !counts && !b.hasKey("goal") {
 		d.Goal = cmp.Or(d.Goal, max(jobspec.DefaultDeviceGoal, d.MinimumCohort))
+	}
+	if d.WeightCap == Defaults().WeightCap && !b.hasKey("weight_cap") {
+		d.WeightCap = DeviceWeightCap
 	}
 	if !b.hasKey("minimum_validation_rows") {
 		d.MinimumValidationRows = cmp.Or(d.MinimumValidationRows, deviceValidationRows)

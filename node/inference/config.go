@@ -46,6 +46,8 @@ type Deps struct {
 	// NeedKeys makes the server reject rows and feedback that have no value in the table's key
 	// column. The key is needed to detect duplicates.
 	NeedKeys bool
+	// Shares splits the rows that clients send. The zero value means the table's default.
+	Shares store.Shares
 	// HistoryRows limits how many of a table's newest rows the server loads to look up each
 	// customer's past items for recommender models. The limit is divided equally among all
 	// recommenders. 0 means all rows.

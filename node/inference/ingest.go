@@ -139,6 +139,7 @@ func (s *Server) addRows(
 	if err := s.deps.checkKeyed(table.Schema()); err != nil {
 		return store.Appended{}, err
 	}
+	src.Shares = s.deps.Shares
 	got, err := table.Append(ctx, bytes.NewReader(body), src, token)
 	own := got.Schema
 	if got.To > got.From {

@@ -177,3 +177,17 @@ func TestShopsAndDevicesKeepToTheirOwnJobs(t *testing.T) {
 		}
 	}, func(cfg *FederationConfig) { cfg.Names = []string{"north", "south"} })
 }
+
+func TestOneDeviceCannotOutweighItsRound(t *testing.T) {
+	tier.Long.Require(t)
+	withDevices(t, 1, visits(t), func(f *deviceFleet) {
+		f.installVisitors(2)
+		f.install(datasets.Parts{Train: noisyRows(f.rng, 2000, false), Validation: noisyRows(f.rng, 500, false)})
+		f.submitFile("visits", plainUpdates+"rounds: 1\ngoal: 3\nminimum_validation_rows: 9")
+		f.visit(f.phones, 3, time.Hour, f.finished("visits"))
+		closed := logged[*audit.RoundClosed](f)
+		if closed[1].Weight != 2*12+256 || closed[2].EvalExamples != 2*3+20 {
+			t.Errorf("the weight is %d, and %d rows were evaluated", closed[1].Weight, closed[2].EvalExamples)
+		}
+	})
+}

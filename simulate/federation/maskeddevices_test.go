@@ -130,7 +130,8 @@ func TestMaskedDevicesVanishAtEveryStep(t *testing.T) {
 				check, leader := f.watchUploads(), f.Leader(f.t.Context())
 				for i, p := range f.phones {
 					p.deps.Observe.Step = func(_ string, round uint64, attempt uint32, at string) {
-						if name := fmt.Sprint("phone-", i); at == step && attempt == 1 && round != 2 {
+						name := fmt.Sprint("phone-", i)
+						if at == step && attempt == 1 && round != 2 {
 							f.cfg.Network.Isolate(name, leader)
 							p.cancel()
 							time.AfterFunc(2*time.Minute, func() { f.cfg.Network.Rejoin(name, leader) })

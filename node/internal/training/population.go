@@ -9,6 +9,10 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
+// maxDeviceEvaluation is the number of its newest validation rows that a device evaluates, so that
+// one person cannot decide a release or an early stop.
+const maxDeviceEvaluation = 20
+
 // checkPopulation refuses a job for shops on a device, and a job for devices on a shop. The two are
 // protected by different rules, so the node does not rely on the coordinators for this.
 func (w *Trainer) checkPopulation(s *ParsedJob) error {

@@ -255,6 +255,9 @@ func (w *Trainer) computeOnce(
 	if err := w.countWeightRows(t, s); err != nil {
 		return nil, err
 	}
+	if s.Declared.Devices {
+		rows.Limit(store.Validation, min(rows.MaxEvaluated(), maxDeviceEvaluation))
+	}
 	if err := w.applyWindows(t, s); err != nil {
 		return nil, err
 	}

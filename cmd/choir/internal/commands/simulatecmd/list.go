@@ -88,6 +88,7 @@ var experimentGroups = []struct{ first, about string }{
 	{"next", "next-purchase recommendation for a gift shop"},
 	{"risk", "small-business loans, with one node per state"},
 	{"delivery", "taxi trip durations, with one node per city zone"},
+	{"devices", "cross-device learning, with a few rows on each phone"},
 	{"fmnist", "product images; varies nodes, epochs and batch size (McMahan et al. 2017)"},
 	{"mnist", "like fmnist, but with handwritten digits"},
 	{"niid", "non-IID data across nodes (NIID-Bench, Li et al. 2022)"},
