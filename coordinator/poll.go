@@ -133,21 +133,19 @@ func (c nodesService) pollReply(
 	reply.ProtectedModels = monitor.ProtectedModels(s, req.Versions, reply.Releases)
 	reply.Shareable = shareableFor(s, node, req.Keeps, c.deps.Now())
 	reply.BusyMs = uint32(c.presence.WorstCaseLatency() / time.Millisecond)
-	reply.Stay = gathersDevice(s, node, req)
+	reply.Stay = c.gathersDevice(s, node, req)
 	return reply, nil
 }
 
 // gathersDevice reports whether a running masked job could take the polling device in a new round.
-func gathersDevice(s *state.State, node string, req *choirv1.PollRequest) bool {
+func (c nodesService) gathersDevice(s *state.State, node string, req *choirv1.PollRequest) bool {
 	if !device.IsName(node) || req.Resting {
 		return false
 	}
 	for name, j := range s.Jobs {
 		unfit := func(u *choirv1.Unfit) bool { return u.GetJob() == name }
-		if j.State != state.JobRunning || j.Wakes > 0 || slices.ContainsFunc(req.Unfit, unfit) {
-			continue
-		}
-		if d := j.Declared(); d.Devices && !d.ChecksIn() && s.Member(node).May(j.MustSpec()) {
+		if j.Declared().MasksDevices() && !slices.ContainsFunc(req.Unfit, unfit) &&
+			c.rounds.MayInviteSoon(s, j, node) {
 			return true
 		}
 	}

@@ -51,6 +51,7 @@ func (c *Coordinator) reportJob(was, now *state.Job) {
 	if was != nil {
 		c.blobKeeper.obsolete.add(c.deps.Now(), droppedShadows(was, now)...)
 	}
+	c.rounds.NoteProgress(was, now)
 	before := retainedRounds(was, now)
 	for i, r := range now.Rounds {
 		var old *state.Round

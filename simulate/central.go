@@ -19,7 +19,7 @@ func (t centralNoise) runStatisticsRound() error {
 		return err
 	}
 	t.result.Notes = append(t.result.Notes,
-		protect.FleetWarnings(t.algorithm, t.rounds, t.cohortSize, len(t.parts))...)
+		protect.FleetWarnings(t.algorithm, t.rounds, t.cohortSize, len(t.parts), 1)...)
 	if t.data.TrainRows == nil {
 		return nil
 	}

@@ -131,7 +131,7 @@ func (j *Job) planUpdated(
 	fromScratch := j.startsWithoutBaseline(b) && len(spec.Schema) > 0 &&
 		(j.Statistics.IsZero() || b != nil && j.PrefersAnew() && !j.catchesUp(b.Version))
 	switch {
-	case fromScratch && !j.MayRenew() && (j.lastClosed() != nil || spec.Start != nil):
+	case fromScratch && !j.MayRenew() && (j.LastClosed() != nil || spec.Start != nil):
 		return reasons.New(reasons.OnHold, reasons.New(reasons.NeedsStatistics, j.Name))
 	case fromScratch && !p.Anew:
 		p.Anew, p.Why = true, "since its update it has no model to train on from"

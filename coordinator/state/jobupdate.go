@@ -292,7 +292,7 @@ func (j *Job) BetweenRuns() bool {
 	}
 	// No round has closed yet. If the job uses an external trainer, the new settings must wait for
 	// the first round, because that round produces the job's initial model.
-	if j.lastClosed() == nil {
+	if j.LastClosed() == nil {
 		return !j.Declared().Family.Has(capability.Trainer) || !j.Statistics.IsZero()
 	}
 	return !j.runHasClosedRound() || j.Update.Binds() || j.Update != nil && j.Update.Interrupts
@@ -300,15 +300,15 @@ func (j *Job) BetweenRuns() bool {
 
 // runHasClosedRound reports whether a job's latest run has closed a round.
 func (j *Job) runHasClosedRound() bool {
-	spec, closed, first := j.MustSpec(), j.lastClosed(), j.firstRound()
+	spec, closed, first := j.MustSpec(), j.LastClosed(), j.firstRound()
 	if first == 0 && spec.Rounds > spec.EveryRounds {
 		first = spec.Rounds - spec.EveryRounds + 1
 	}
 	return closed != nil && closed.Number >= first
 }
 
-// lastClosed returns the job's last closed round, or nil if it has none.
-func (j *Job) lastClosed() *Round {
+// LastClosed returns the job's last closed round, or nil if it has none.
+func (j *Job) LastClosed() *Round {
 	for _, r := range slices.Backward(j.Rounds) {
 		if r.Phase == PhaseClosed && !r.isPartial() {
 			return r

@@ -22,7 +22,7 @@ func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 
 // checkAbandon rejects an AbandonRound command whose flags are not allowed for the round.
 func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
-	awaitsParties := j.MustSpec().Parties > 0 && j.lastClosed() == nil
+	awaitsParties := j.MustSpec().Parties > 0 && j.LastClosed() == nil
 	switch charged := r.Phase == PhaseCharged; {
 	case c.Skip && j.Declared().UsesRowsOnce(r.Kind):
 		return fmt.Errorf("%w: a round that uses each row once is never void", ErrFormat)

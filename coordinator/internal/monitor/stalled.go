@@ -36,9 +36,7 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	case o.Update != "":
 		return &stall{text: o.Update, fix: "resolve the issue that blocks the job's update"}
 	case o.Devices != "" && j.Wakes == 0:
-		return &stall{text: o.Devices, fix: "enrol more devices with choir token create --role device; " +
-			"or run choir job stop " + j.Name + ", and submit a job with a lower minimum_cohort or " +
-			"minimum_validation_rows"}
+		return &stall{text: o.Devices, fix: fixForDevices(j)}
 	case o.NoSet != "":
 		return &stall{text: "cannot publish a release: " + o.NoSet, fix: rounds.FixForNoSet}
 	case a.State.WhySetsUnfit(j) != "":
@@ -81,6 +79,21 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 			fix: addValidationRows + thenRun(j)}
 	}
 	return nil
+}
+
+// fixForDevices returns the fix for a job with too few devices. It advises a new job only if that
+// costs neither privacy budget nor unused rows.
+func fixForDevices(j *state.Job) string {
+	const enrol = "enrol more devices with choir token create --role device"
+	switch d := j.Declared(); {
+	case d.Central():
+		return enrol + ", and keep the job running; a new job would spend the devices' epsilon again"
+	case d.MasksDevices():
+		return enrol + ", or wait until enough are online together and have new rows. Submitting the " +
+			"job again does not free the used rows, but " + rounds.FixForUsedRows
+	}
+	return enrol + "; or run choir job stop " + j.Name + ", and submit a job with a lower " +
+		"minimum_cohort or minimum_validation_rows"
 }
 
 // fixForRevoked returns the fix for fixed sets that have revoked members, or "" if they have none.

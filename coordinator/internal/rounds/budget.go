@@ -36,7 +36,7 @@ func (rs *Rounds) Today(s *state.State) *state.State { return s.On(dp.DayOf(rs.C
 func checkBudgets(
 	s *state.State, j *state.Job, spec *choirv1.JobSpec, all presence.Statuses, waited time.Duration,
 ) error {
-	if s.Ledger.Accounts[j.Name] == nil || lastClosed(j) == nil {
+	if s.Ledger.Accounts[j.Name] == nil || j.LastClosed() == nil {
 		return nil
 	}
 	eligible, spent, able := s.Eligible(spec), 0, 0

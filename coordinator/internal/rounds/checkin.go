@@ -35,11 +35,12 @@ type checkIn struct {
 	working map[string]time.Time
 }
 
-// collect admits devices until the round is complete. A lack of devices never fails the round.
+// collect admits devices until the round is complete. A lack of devices never fails the job.
 func (c checkIn) collect(ctx context.Context) error {
 	tick := time.NewTicker(surveyInterval)
 	defer tick.Stop()
 	began, count := c.Config.Now(), c.initial.Count
+	shortage := budgetShortage{turnedAway: map[string]bool{}}
 	for lastUpdate, due := began, true; ; {
 		changed := c.Replica.Changed()
 		s, now := c.Today(c.Replica.State()), c.Config.Now()
@@ -58,8 +59,13 @@ func (c checkIn) collect(ctx context.Context) error {
 		case c.isComplete(s, r, now.Sub(began), now.Sub(lastUpdate)):
 			return nil
 		case due:
-			if err := c.admit(ctx, s, r); err != nil && !errors.Is(err, state.ErrStale) {
+			all := c.Survey(ctx, s, j, 0)
+			if err := c.admit(ctx, s, r, all); err != nil && !errors.Is(err, state.ErrStale) {
 				c.Config.Log.Debug("cannot admit devices", "job", c.job, "error", err)
+			}
+			overdue := now.Sub(began) >= time.Duration(c.spec.DurationMs)*time.Millisecond
+			if overdue && len(c.working) == 0 && shortage.endsJob(s, j, all, now) {
+				return c.abandonExhausted(ctx, r)
 			}
 		}
 		select {
@@ -132,8 +138,10 @@ func missingRows(spec *choirv1.JobSpec, r *state.Round) int64 {
 }
 
 // admit gives the round's free places to devices that are online.
-func (c checkIn) admit(ctx context.Context, s *state.State, r *state.Round) error {
-	all, now := c.Survey(ctx, s, s.Jobs[c.job], 0), c.Config.Now()
+func (c checkIn) admit(
+	ctx context.Context, s *state.State, r *state.Round, all presence.Statuses,
+) error {
+	now := c.Config.Now()
 	maps.DeleteFunc(c.working, func(name string, admitted time.Time) bool {
 		one, held := all[name], now.Sub(admitted)
 		return accepted(r, name) || !all.Present(name) || held > holdTime ||

@@ -37,6 +37,9 @@ func (rs *Rounds) whyAwaitsCheckIns(
 			time.Duration(spec.WaitMs)*time.Millisecond)
 	}
 	lack := fmt.Sprintf("round %d has %s; enrolled devices: %d", r.Number, has, s.DeviceCount())
+	if j.Declared().Central() {
+		lack += fmt.Sprintf(", with privacy budget left: %d", devicesWithBudget(s, j, r))
+	}
 	return reasons.Join(reasons.New(reasons.AwaitsNodes, lack),
 		rs.presence.WhyDeclined(ctx, s, attempt.Of(r.Key(j.Name))))
 }
@@ -48,14 +51,39 @@ func (rs *Rounds) whyTooFewDevices(ctx context.Context, s *state.State, j *state
 	if n := s.DeviceCount(); n < int(spec.MinimumCohort) {
 		return fmt.Sprintf("needs %s, but has %d", format.Count(spec.MinimumCohort, "enrolled device"), n)
 	}
-	if r == nil {
-		return ""
+	since := rs.started
+	if at, ok := rs.progressed.Load(j.Name); ok {
+		since = at.(time.Time)
 	}
-	opened := rs.Openings.Of(r.Key(j.Name)).At
-	overdue := !opened.IsZero() &&
-		rs.Config.Now().Sub(opened) > time.Duration(spec.DurationMs)*time.Millisecond
-	if hasMinimum(spec, r) || !overdue {
-		return ""
+	switch idle := rs.Config.Now().Sub(since); {
+	case j.Declared().MasksDevices() && idle > maskedStall && HasWork(j) && j.Wakes == 0:
+		return "has completed no masked sum for over a day: " +
+			whyAwaitsDevices(s, j, rs.Survey(ctx, s, j, 0)).String()
+	case r != nil && !hasMinimum(spec, r) && idle > time.Duration(spec.DurationMs)*time.Millisecond:
+		return rs.whyAwaitsCheckIns(ctx, s, j, r).String()
 	}
-	return rs.whyAwaitsCheckIns(ctx, s, j, r).String()
+	return ""
+}
+
+// maskedStall is how long a masked device job may close no attempt before it is overdue.
+const maskedStall = 24 * time.Hour
+
+// NoteProgress records a change to a device job. Every coordinator calls it, because each raises
+// alerts and tells devices whether to stay online. `was` is nil for a new job.
+func (rs *Rounds) NoteProgress(was, j *state.Job) {
+	if j.Ended() || !j.Declared().Devices {
+		rs.progressed.Delete(j.Name)
+		return
+	}
+	closed := false
+	if open := was.Active(); open != nil {
+		if r := j.Find(open.Number, open.Attempt); r != nil && r.Over() {
+			rs.restExhausted(j, r, nil)
+			closed = r.Phase == state.PhaseClosed
+		}
+	}
+	if closed || was == nil || was.State != j.State || was.Wakes != j.Wakes ||
+		was.Approved != j.Approved {
+		rs.progressed.Store(j.Name, rs.Config.Now())
+	}
 }

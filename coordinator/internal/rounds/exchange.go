@@ -10,6 +10,8 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	"choir.example/privacy/secagg"
@@ -326,6 +328,9 @@ func (rs *Rounds) NoteDeclines(s *state.State, node string, declines []*choirv1.
 	for _, d := range declines[:min(len(declines), presence.MaxDeclines)] {
 		key := attempt.Of(d.Key)
 		r := key.In(s)
+		if r != nil && r.Invites(node) && reasonpb.Of(d).Is(reasons.NoUnusedRows) {
+			rs.restExhausted(s.Jobs[key.Job], r, map[string]*reasons.Reason{node: reasonpb.Of(d)})
+		}
 		if d.BadBox == 0 || d.BadBox > secagg.MaxGroup || r == nil || r.Incidents[node] != "" {
 			continue
 		}

@@ -67,7 +67,7 @@ func (rs *Rounds) selection(
 	barred := barredSuccessors(s, j)
 	eligible := slices.DeleteFunc(rs.eligible(s, j, job, key),
 		func(n string) bool { return barred[n] })
-	last, tried := lastClosed(j), failedEarlier(j, key.Round)
+	last, tried := j.LastClosed(), failedEarlier(j, key.Round)
 	// `again` lists the available nodes that sent no update in an earlier attempt at this round.
 	// They are reinvited only after a delay, and normally only if the round needs them.
 	var again []string
@@ -182,16 +182,6 @@ func exclusionReason(job *choirv1.JobSpec, one presence.Status) *reasons.Reason 
 	return one.Unfit
 }
 
-// lastClosed returns the job's last closed round, or nil.
-func lastClosed(j *state.Job) *state.Round {
-	for _, r := range slices.Backward(j.Rounds) {
-		if r.Phase == state.PhaseClosed {
-			return r
-		}
-	}
-	return nil
-}
-
 // failedEarlier returns the nodes that sent no update in an abandoned attempt at the given round.
 // It ignores attempts that were made before the federation was restored from a backup.
 func failedEarlier(j *state.Job, number uint64) map[string]bool {
@@ -268,7 +258,7 @@ func (rs *Rounds) survey(
 		return rs.Survey(ctx, s, j, 0)
 	}
 	within := SeenWindow(job)
-	if lastClosed(j) == nil {
+	if j.LastClosed() == nil {
 		// Before its first round, a job waits briefly for nodes that have never connected. Include
 		// nodes that were last seen long ago, so that they are not mistaken for such new nodes.
 		within = presence.Retention

@@ -50,7 +50,8 @@ func (m maskedAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 	if err != nil || !m.declared.UsesRowsOnce(m.initial.Kind) {
 		return all, err
 	}
-	m.restExhausted(m.presence.Declined(ctx, m.Replica.State(), attempt.Of(m.key())))
+	s := m.Replica.State()
+	m.restExhausted(s.Jobs[m.job], m.current(), m.presence.Declined(ctx, s, attempt.Of(m.key())))
 	return all, m.addEarlier(ctx, all)
 }
 

@@ -17,7 +17,7 @@ import (
 // has closed. A pending update lowers the number at once, because the update itself may have to
 // wait for that round.
 func awaitedParties(j *state.Job) int {
-	if j == nil || j.Trained > 0 || lastClosed(j) != nil {
+	if j == nil || j.Trained > 0 || j.LastClosed() != nil {
 		return 0
 	}
 	specs := j.Specs()

@@ -20,13 +20,16 @@ import (
 func (rs *Rounds) plan(
 	ctx context.Context, term uint64, name string,
 ) (*choirv1.OpenRound, error) {
-	began := rs.Config.Now()
-	for look := 5 * time.Millisecond; ; look = min(2*look, 100*time.Millisecond) {
+	began, slowest := rs.Config.Now(), 100*time.Millisecond
+	for look := 5 * time.Millisecond; ; look = min(2*look, slowest) {
 		s := rs.Today(rs.Replica.State())
 		j := s.Jobs[name]
 		if !HasWork(j) {
 			return nil, fmt.Errorf("cannot plan a round, because job %s is not running: %w",
 				name, state.ErrStale)
+		}
+		if j.Declared().Devices {
+			slowest = surveyInterval // the wait can last for months
 		}
 		job := j.MustSpec()
 		key, kind, ok := j.Next(job)
@@ -49,21 +52,24 @@ func (rs *Rounds) plan(
 		}
 		waited := rs.Config.Now().Sub(began)
 		all := rs.survey(ctx, s, j, job)
-		if err := checkBudgets(s, j, job, all, waited); err != nil {
-			return nil, err
-		}
-		nodes := rs.selection(s, j, job, key, all, waited)
-		rs.logExcluded(s, name, nodes.excluded)
-		early := rs.preparations.shouldWait(name, nodes, rs.Config.Now()) &&
-			(job.Goal == 0 || len(nodes.free) < int(job.Goal))
 		open := &choirv1.OpenRound{Key: key, Kind: kind, Roster: s.Roster, Term: term,
 			Seed: seeds.Derive("choir/round/v1", job.Seed, key.Job, key.Round)}
-		ready := nodes.enough(job, waited) && !early && !s.AwaitsSets(j, nodes.free)
+		var nodes selection
+		var ready bool
 		if j.Declared().Devices {
 			ready = rs.planDevices(s, job, open, all, waited)
-		} else if ready {
-			sets, free := planSets(s, j, all, nodes)
-			open.Available, open.Sets = bitmap(s.NodeNames(), free), sets
+		} else {
+			if err := checkBudgets(s, j, job, all, waited); err != nil {
+				return nil, err
+			}
+			nodes = rs.selection(s, j, job, key, all, waited)
+			rs.logExcluded(s, name, nodes.excluded)
+			early := rs.preparations.shouldWait(name, nodes, rs.Config.Now()) &&
+				(job.Goal == 0 || len(nodes.free) < int(job.Goal))
+			if ready = nodes.enough(job, waited) && !early && !s.AwaitsSets(j, nodes.free); ready {
+				sets, free := planSets(s, j, all, nodes)
+				open.Available, open.Sets = bitmap(s.NodeNames(), free), sets
+			}
 		}
 		if ready && sealable(s) {
 			if protocol.PrivacyBudgets.In(s.Speaks()) {

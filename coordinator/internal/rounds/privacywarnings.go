@@ -18,8 +18,8 @@ func PrivacyWarnings(s *state.State, j *state.Job) []string {
 	switch {
 	case j == nil || j.IsQuery():
 		return nil
-	case j.Declared().MasksDevices() && !j.Declared().Privacy.Protects():
-		return []string{maskedDevicesWarning}
+	case j.Declared().MasksDevices():
+		return maskedDeviceWarnings(s, j)
 	case j.Declared().Privacy.Protects():
 		return privateJobWarnings(s, j, j.MustSpec())
 	case j.Declared().Masks.On && j.Copy != "":
@@ -35,7 +35,8 @@ func PrivacyWarnings(s *state.State, j *state.Job) []string {
 func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (all []string) {
 	if j.Declared().Central() {
 		if a, err := jobspec.Algorithm(spec); err == nil { // the submission has checked it
-			all = protect.FleetWarnings(a, int(spec.Rounds), int(spec.Goal), s.DeviceCount())
+			all = protect.FleetWarnings(a, int(spec.Rounds), int(spec.Goal), s.DeviceCount(),
+				protect.FleetMargin(spec.OverSelectionPercent))
 		}
 	}
 	served, isServed := s.Newest(spec.Model)

@@ -109,6 +109,9 @@ type Rounds struct {
 	lastStored atomic.Pointer[knownWeights]
 	// refusedValues maps a job to the reason why proposed values were not added before its last run.
 	refusedValues sync.Map
+	// progressed maps a device job to the time of its last progress, if that was after `started`.
+	progressed sync.Map
+	started    time.Time
 
 	mu         sync.Mutex // guards the fields below
 	collectors map[attempt.ID]*Collector
@@ -121,7 +124,7 @@ type Rounds struct {
 func New(cfg Config, deps Deps) *Rounds {
 	rs := &Rounds{
 		Proposer: deps.Proposer, Config: cfg, blobs: deps.Blobs, epochs: deps.Epochs, tasks: deps.Tasks,
-		presence: deps.Presence, intake: deps.Intake, meter: deps.Meter,
+		presence: deps.Presence, intake: deps.Intake, meter: deps.Meter, started: cfg.Now(),
 		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}, limit: maxPartialSumBytes},
 		incidents: incidents{log: cfg.Log, proposer: deps.Proposer, tasks: deps.Tasks,
 			recording: map[offence]bool{}},

@@ -3,6 +3,7 @@ package jobspec
 import (
 	"cmp"
 
+	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/mechanism"
@@ -63,4 +64,13 @@ func (j Job) checkPopulation(spec *choirv1.JobSpec, p mechanism.Privacy) error {
 	}
 	return cmp.Or(CheckDeviceLearning(j.Algorithm),
 		setting.CheckRange("goal", float64(spec.Goal), 0, AllDevices))
+}
+
+// CheckDeviceLearning rejects an algorithm that relies on the same nodes taking part again.
+func CheckDeviceLearning(a *fedavg.Algorithm) error {
+	if a.Strategy.Needs().Memory > 0 {
+		return setting.Errorf("strategy.name", " selects a strategy that keeps state on each node, but "+
+			"devices may never return; remove strategy, or use fedavgm or fedadam")
+	}
+	return nil
 }

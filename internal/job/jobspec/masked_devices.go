@@ -13,7 +13,7 @@ func (d Declared) MasksDevices() bool { return d.Devices && d.Masks.On }
 // two such sums have a row in common, so a round may be unmasked in several attempts, and its
 // result is their total.
 func (d Declared) UsesRowsOnce(kind choirv1.RoundKind) bool {
-	return d.MasksDevices() && !d.Privacy.Protects() && kind != choirv1.RoundKind_ROUND_KIND_TRAIN
+	return d.MasksDevices() && kind != choirv1.RoundKind_ROUND_KIND_TRAIN
 }
 
 // checkMaskedDevices rejects the settings under which a device would add the same values to
@@ -36,10 +36,6 @@ func (d Declared) checkMaskedDevices(spec *choirv1.JobSpec) error {
 	case d.deterministic:
 		return setting.Errorf("privacy.updates", repeats, "full-batch gradients",
 			"remove the strategy fedsgd and the optimiser gd")
-	case d.Privacy.Protects() && d.Privacy.Protect != "node":
-		return setting.Errorf("privacy.updates", " is masked, which population: devices does not "+
-			"support with protect: %s; remove either the masks or the differential privacy settings",
-			d.Privacy.Protect)
 	case spec.Patience > 0:
 		return setting.Errorf("stop_early", unevaluated)
 	case ReleasesBest(spec):

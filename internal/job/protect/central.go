@@ -113,17 +113,31 @@ func thresholdPairs(table []int64, deviation float64) {
 	}
 }
 
+// FleetMargin returns how many enrolled devices a real job needs for each one whose updates count.
+// Over-selected devices are charged too, and a third of the fleet is assumed never to return.
+func FleetMargin(overSelectionPercent uint32) float64 {
+	return 1.5 * float64(100+overSelectionPercent) / 100
+}
+
 // FleetWarnings says why a job with central noise is unlikely to learn from the given number of
 // devices. A goal of 0 means all of them. The limits are rules of thumb.
-func FleetWarnings(a *fedavg.Algorithm, rounds, goal, devices int) (warnings []string) {
+func FleetWarnings(
+	a *fedavg.Algorithm, rounds, goal, devices int, margin float64,
+) (warnings []string) {
 	p := a.Privacy
 	if p.Statistics {
 		rounds++
 	}
-	if need := max((rounds*goal+p.Contributions-1)/p.Contributions, goal); need > devices {
+	active := max((rounds*goal+p.Contributions-1)/p.Contributions, goal)
+	if enrolled := int(math.Round(float64(active) * margin)); active > devices {
 		warnings = append(warnings, fmt.Sprintf("the fleet is too small: %d rounds of %d updates need "+
 			"%d devices, but there are %d; use fewer rounds, or raise privacy.contributions",
-			rounds, goal, need, devices))
+			rounds, goal, active, devices))
+	} else if enrolled > devices {
+		warnings = append(warnings, fmt.Sprintf("the job may run out of devices and end early: it needs "+
+			"updates from %d of the %d devices, but some never return or are charged without being "+
+			"counted; enrol about %d, use fewer rounds, or raise privacy.contributions",
+			active, devices, enrolled))
 	}
 	// The noise has a norm of multiplier × √coordinates clip norms, and the signal at most one for
 	// each device. Thresholding lets counts do with half as many devices.

@@ -125,15 +125,16 @@ func TestEmptyDevicesDoNotBiasStatistics(t *testing.T) {
 func TestFleetWarnings(t *testing.T) {
 	small, counts := centralAlgorithm(t, 100, false), centralAlgorithm(t, 3660, true)
 	for want, got := range map[string][]string{
-		"need 2000 devices":  FleetWarnings(small, 20, 100, 1999),
-		"about 7 devices":    FleetWarnings(small, 20, 5, 2000),
-		"about 1168 devices": FleetWarnings(counts, 1, 0, 500),
+		"need 2000 devices":  FleetWarnings(small, 20, 100, 1999, 1),
+		"enrol about 3900":   FleetWarnings(small, 20, 100, 3899, FleetMargin(30)),
+		"about 7 devices":    FleetWarnings(small, 20, 5, 2000, 1),
+		"about 1168 devices": FleetWarnings(counts, 1, 0, 500, 1),
 	} {
 		if len(got) != 1 || !strings.Contains(got[0], want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if got := FleetWarnings(small, 20, 100, 2000); got != nil {
+	if got := FleetWarnings(small, 20, 100, 2000, 1); got != nil {
 		t.Error(got)
 	}
 }
