@@ -84,8 +84,9 @@ func (c *Coordinator) submit(
 			"job", req.Spec.Name, "memory", memory.FormatSize(needs))
 	}
 	s := c.replica.State()
+	j := s.Jobs[req.Spec.Name]
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name,
-		Warnings: rounds.PrivacyWarnings(s, s.Jobs[req.Spec.Name])}, nil
+		Warnings: append(rounds.PrivacyWarnings(s, j), rounds.FleetWarnings(s, j)...)}, nil
 }
 
 // checkJob validates a job, stores its public datasets and returns the memory that the job needs.

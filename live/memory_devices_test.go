@@ -33,7 +33,7 @@ const catalogueSchema = `{"name": "purchases", "unit": "purchase", "label": "ite
 func TestDeviceProcess(t *testing.T) {
 	dir, address, ok := strings.Cut(tier.Setting("DEVICE"), " ")
 	if !ok {
-		t.Skip("runs only as a child process")
+		return // not started by TestMemoryOfDevices
 	}
 	must := func(err error) {
 		t.Helper()

@@ -95,7 +95,6 @@ func (s *shop) files(dir string) map[string]string {
 
 // newFleet starts a federation without nodes.
 func newFleet(t *testing.T) *shop {
-	tier.Long.Require(t)
 	network := federation.NewNetwork()
 	f, err := federation.Start(testseed.Context(t), federation.FederationConfig{Dir: t.TempDir(),
 		Cluster: "test", Coordinators: 1, Network: network, Log: slog.New(slog.DiscardHandler)})
@@ -232,6 +231,7 @@ func TestWrongKeyChangesNothing(t *testing.T) {
 }
 
 func TestDeviceWorksErasesAndLeaves(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	s := newFleet(t)
 	n, dir := s.install(60, "")
@@ -292,6 +292,7 @@ func TestDeviceWorksErasesAndLeaves(t *testing.T) {
 }
 
 func TestDeviceWaitsForMaskedRoundsAndKeepsItsRecords(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	s := newFleet(t)
 	n, dir := s.install(90, "")
@@ -337,6 +338,7 @@ func goroutinesIn(name string) (n int) {
 }
 
 func TestInterruptedWorkLeavesNothingRunning(t *testing.T) {
+	tier.Long.Require(t)
 	s := newFleet(t)
 	n, _ := s.install(3, "")
 	own, connections := goroutinesIn("example/node"), goroutinesIn("http2Client")

@@ -191,3 +191,19 @@ func TestOneDeviceCannotOutweighItsRound(t *testing.T) {
 		}
 	})
 }
+
+func TestSubmissionWarnsOfASmallFleet(t *testing.T) {
+	tier.Long.Require(t)
+	withDevices(t, 1, visits(t), func(f *deviceFleet) {
+		f.installVisitors(2)
+		forShops, err := f.Operator().SubmitJob(f.t.Context(),
+			&choirv1.SubmitJobRequest{Spec: visitsJob(t, f.cfg.Schema)})
+		f.must(err)
+		all := strings.Join(append(forShops.Warnings, f.submitFile("app", plainUpdates).Warnings...), "\n")
+		for _, want := range []string{"population: devices", "lower goal", "lower minimum_validation_rows"} {
+			if !strings.Contains(all, want) {
+				t.Errorf("no warning says %q: %s", want, all)
+			}
+		}
+	})
+}

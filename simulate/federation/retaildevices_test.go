@@ -82,7 +82,6 @@ func (f *deviceFleet) trainOnRetail(keys string) *model.Model {
 
 // withNextItemFleet passes the histories of all customers, and of those whose devices return.
 func withNextItemFleet(t *testing.T, test func(f *deviceFleet, all, returning *datasets.Histories)) {
-	tier.Datasets.Require(t)
 	purchases, err := samples.ReadPurchases()
 	if err != nil {
 		t.Fatal(err)
@@ -127,6 +126,7 @@ func lastItemHitRate(m *model.Model, h *datasets.Histories) float64 {
 }
 
 func TestRetailDevicesLearnCounts(t *testing.T) {
+	tier.Datasets.Require(t)
 	withNextItemFleet(t, func(f *deviceFleet, all, returning *datasets.Histories) {
 		m := f.trainOnRetail("recommend: counts\nprivacy: {updates: plain}")
 		federated, contributors := lastItemHitRate(m, all), logged[*audit.RoundClosed](f)[1].Count
@@ -148,6 +148,7 @@ func TestRetailDevicesLearnCounts(t *testing.T) {
 }
 
 func TestRetailDevicesLearnANetwork(t *testing.T) {
+	tier.Datasets.Require(t)
 	for _, updates := range []string{"plain", "masked"} {
 		t.Run(updates, func(t *testing.T) {
 			withNextItemFleet(t, func(f *deviceFleet, all, _ *datasets.Histories) {

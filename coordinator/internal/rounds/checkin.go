@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -39,6 +40,9 @@ type checkIn struct {
 func (c checkIn) collect(ctx context.Context) error {
 	tick := time.NewTicker(surveyInterval)
 	defer tick.Stop()
+	defer func(since time.Time) {
+		c.waits.add(attempt.Of(c.key()), choirv1.Step_STEP_UNSPECIFIED, time.Since(since), nil)
+	}(time.Now())
 	began, count := c.Config.Now(), c.initial.Count
 	shortage := budgetShortage{turnedAway: map[string]bool{}}
 	for lastUpdate, due := began, true; ; {
@@ -107,7 +111,6 @@ func whyAdmissionEnds(s *state.State, j *state.Job, r *state.Round, now time.Tim
 // had no update for `idle`.
 func (c checkIn) isComplete(s *state.State, r *state.Round, open, idle time.Duration) bool {
 	goal := c.declared.DeviceGoal(c.spec, r.Kind, r.Number)
-	wait := time.Duration(c.spec.WaitMs) * time.Millisecond
 	switch {
 	case !hasMinimum(c.spec, r):
 		return false
@@ -117,10 +120,17 @@ func (c checkIn) isComplete(s *state.State, r *state.Round, open, idle time.Dura
 	case goal < jobspec.AllDevices && r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE &&
 		c.spec.Goal > 0:
 		return false
-	case len(r.Cohort) >= s.DeviceCount():
-		wait = min(wait, newcomerWait)
 	}
-	return idle >= wait && len(c.working) == 0
+	return idle >= idleLimit(s, c.spec, r) && len(c.working) == 0
+}
+
+// idleLimit returns how long a round without a binding goal waits for another update.
+func idleLimit(s *state.State, spec *choirv1.JobSpec, r *state.Round) time.Duration {
+	wait := time.Duration(spec.WaitMs) * time.Millisecond
+	if len(r.Cohort) >= s.DeviceCount() {
+		return min(wait, newcomerWait)
+	}
+	return wait
 }
 
 // hasMinimum reports whether an unmasked round may end.

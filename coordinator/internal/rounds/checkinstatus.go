@@ -3,6 +3,8 @@ package rounds
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
@@ -34,14 +36,60 @@ func (rs *Rounds) whyAwaitsCheckIns(
 	case goal == jobspec.AllDevices:
 		has = fmt.Sprintf("%s, needs %d, and ends after %v without a new one (wait)",
 			format.Count(r.Count, "update"), spec.MinimumCohort,
-			time.Duration(spec.WaitMs)*time.Millisecond)
+			idleLimit(s, spec, r))
 	}
 	lack := fmt.Sprintf("round %d has %s; enrolled devices: %d", r.Number, has, s.DeviceCount())
 	if j.Declared().Central() {
 		lack += fmt.Sprintf(", with privacy budget left: %d", devicesWithBudget(s, j, r))
 	}
-	return reasons.Join(reasons.New(reasons.AwaitsNodes, lack),
-		rs.presence.WhyDeclined(ctx, s, attempt.Of(r.Key(j.Name))))
+	if why := commonestDecline(r, rs.presence.Declined(ctx, s, attempt.Of(r.Key(j.Name)))); why != "" {
+		lack += "; some declined: " + why
+	}
+	return reasons.New(reasons.AwaitsNodes, lack)
+}
+
+// commonestDecline returns the most frequent reason why devices declined a round, or "". It ignores
+// devices that ran out of time, because they continue on their next visit.
+func commonestDecline(r *state.Round, declined map[string]*reasons.Reason) (commonest string) {
+	counts := map[string]int{}
+	for _, name := range slices.Sorted(maps.Keys(declined)) {
+		if why := declined[name]; why != nil && !why.Is(reasons.Stopped) && !accepted(r, name) {
+			counts[why.String()]++
+			if counts[why.String()] > counts[commonest] {
+				commonest = why.String()
+			}
+		}
+	}
+	return commonest
+}
+
+// FleetWarnings says why a new job is unlikely to finish with the nodes and devices that are
+// enrolled. j may be nil.
+func FleetWarnings(s *state.State, j *state.Job) (warnings []string) {
+	if j == nil || j.IsQuery() {
+		return nil
+	}
+	spec, d, devices := j.MustSpec(), j.Declared(), s.DeviceCount()
+	if !d.Devices && devices > 0 && len(s.Nodes) == 0 {
+		return []string{"only devices are enrolled, and they take only jobs with population: devices"}
+	}
+	if d.ChecksIn() && int(spec.Goal) > devices {
+		warnings = append(warnings, fmt.Sprintf("goal is %d, but the number of enrolled devices is %d, "+
+			"so each round lasts its whole duration; lower goal, or enrol more devices",
+			spec.Goal, devices))
+	}
+	// A device evaluates one basket, or a tenth of its rows.
+	const typicalRows = 3
+	rows := typicalRows * devices
+	if d.Family.Baskets {
+		rows = devices
+	}
+	if d.NodesEvaluate && jobspec.Publishes(spec) && rows < int(spec.MinimumValidationRows) {
+		warnings = append(warnings, fmt.Sprintf("the release will wait for %d validation rows, but %s "+
+			"may hold only about %d; lower minimum_validation_rows, or enrol more devices",
+			spec.MinimumValidationRows, format.Count(devices, "device"), rows))
+	}
+	return warnings
 }
 
 // whyTooFewDevices explains why a device job cannot be expected to continue, or returns "". Waiting

@@ -106,7 +106,8 @@ func whyAwaitsDevices(s *state.State, j *state.Job, all presence.Statuses) *reas
 		spec.MinimumCohort, online)
 	switch have := j.SubtotalOf(key.Round); {
 	case !j.Declared().UsesRowsOnce(kind):
-		text += ", and devices take turns"
+		text += fmt.Sprintf(", waits up to %v (wait) for %d (goal), and devices take turns",
+			time.Duration(spec.WaitMs)*time.Millisecond, spec.Goal)
 	case kind == choirv1.RoundKind_ROUND_KIND_EVALUATE:
 		text = fmt.Sprintf("the evaluation has %d of %d rows (minimum_validation_rows); %s, each with "+
 			"validation rows that no masked evaluation has used",
@@ -114,6 +115,9 @@ func whyAwaitsDevices(s *state.State, j *state.Job, all presence.Statuses) *reas
 	default:
 		text = fmt.Sprintf("the statistics cover %d of %d devices; %s, each with training rows that no "+
 			"masked statistics have used", have.Updates, statisticsGoal(s, j, spec), text)
+	}
+	if j.Declared().UsesRowsOnce(kind) {
+		text += "; each device is asked at most once an hour"
 	}
 	if last := j.Current(); last != nil && last.Phase == state.PhaseAbandoned {
 		text += fmt.Sprintf("; attempts are at least %v apart, and the last was abandoned: %s",

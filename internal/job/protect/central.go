@@ -140,10 +140,12 @@ func FleetWarnings(
 			active, devices, enrolled))
 	}
 	// The noise has a norm of multiplier × √coordinates clip norms, and the signal at most one for
-	// each device. Thresholding lets counts do with half as many devices.
+	// each device. Thresholding lets counts do with half as many devices. But even in a small
+	// catalogue, a pair needs dozens of buyers to exceed the threshold.
+	const minCountingDevices = 500 // at a noise multiplier of 1
 	need := p.NoiseMultiplier * math.Sqrt(float64(a.ShapeIn(1).Vectors[0]))
 	if a.Counts(1) {
-		need /= 2
+		need = max(need/2, p.NoiseMultiplier*minCountingDevices)
 	}
 	if have := cmp.Or(goal, devices); float64(have) < need {
 		warnings = append(warnings, fmt.Sprintf("noise will outweigh the updates: this model needs "+

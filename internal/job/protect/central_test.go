@@ -127,6 +127,7 @@ func TestFleetWarnings(t *testing.T) {
 	for want, got := range map[string][]string{
 		"need 2000 devices":  FleetWarnings(small, 20, 100, 1999, 1),
 		"enrol about 3900":   FleetWarnings(small, 20, 100, 3899, FleetMargin(30)),
+		"about 319 devices":  FleetWarnings(centralAlgorithm(t, 61, true), 1, 0, 48, 1),
 		"about 7 devices":    FleetWarnings(small, 20, 5, 2000, 1),
 		"about 1168 devices": FleetWarnings(counts, 1, 0, 500, 1),
 	} {
