@@ -37,14 +37,19 @@ func triangle(n int) int { return n * (n + 1) / 2 }
 // frequent, so the first round counts no pairs.
 func (l *Log) Count(m Model) []int32 {
 	vector := make([]int32, CountsLen(m.ids()))
-	l.CountInto(sparse.Dense(vector), m)
+	held := l.holdout()
+	l.count(sparse.Dense(vector), m, l.itemSets(held), held)
 	return vector
 }
 
-// CountInto writes the result of Count to a vector of zeros.
-func (l *Log) CountInto(vector *sparse.Builder, m Model) {
+// CountDevice is like Count, but writes to a vector of zeros and counts the whole log as one
+// customer. A person with a guest id and an account must not count twice towards MinCustomers.
+func (l *Log) CountDevice(vector *sparse.Builder, m Model) {
 	held := l.holdout()
-	sets := l.itemSets(held)
+	l.count(vector, m, [][]int32{l.mergedItemSet(held)}, held)
+}
+
+func (l *Log) count(vector *sparse.Builder, m Model, sets [][]int32, held holdout) {
 	for _, items := range sets {
 		for _, item := range items {
 			vector.Add(int(item), 1, MaxCount)
@@ -89,6 +94,22 @@ func (l *Log) itemSets(held holdout) (sets [][]int32) {
 		sets = append(sets, slices.Clone(items))
 	}
 	return sets
+}
+
+// mergedItemSet returns the newest distinct items of all customers together.
+func (l *Log) mergedItemSet(held holdout) []int32 {
+	bought := map[int32]float64{} // the time of each item's last purchase
+	for customer, lines := range l.customers.Events {
+		for _, n := range lines {
+			if last, ok := bought[n.item]; l.trainsOn(customer, n, held) && (!ok || n.time > last) {
+				bought[n.item] = n.time
+			}
+		}
+	}
+	items := slices.SortedFunc(maps.Keys(bought), func(a, b int32) int {
+		return cmp.Or(cmp.Compare(bought[b], bought[a]), cmp.Compare(a, b))
+	})
+	return items[:min(len(items), maxCustomerItems)]
 }
 
 func (m Model) countPairs(vector *sparse.Builder, sets [][]int32) {

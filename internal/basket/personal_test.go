@@ -3,6 +3,8 @@ package basket
 import (
 	"slices"
 	"testing"
+
+	"choir.example/internal/encoding/sparse"
 )
 
 // phones returns one log for each customer. They all call their customer by the same id.
@@ -38,5 +40,19 @@ func TestOnePersonsPurchasesAreNotPopularity(t *testing.T) {
 	_, shared := r.Recommend(Query{Customer: 1, K: 20, SharedOnly: true})
 	if !slices.Equal(local, shared) {
 		t.Errorf("the scores are %v, but %v with the federated popularity", local, shared)
+	}
+}
+
+func TestDeviceWithTwoIDsCountsAsOneCustomer(t *testing.T) {
+	l := logOf(catalogue(t, 3), []sale{{customer: 1, item: 1}, {customer: 1, item: 2},
+		{customer: 2, item: 1}, {customer: 2, item: 2}})
+	m := Fit(l, l)
+	onDevice := make([]int32, CountsLen(m.ids()))
+	l.CountDevice(sparse.Dense(onDevice), m)
+	for want, vector := range map[int32][]int32{1: onDevice, 2: l.Count(m)} {
+		items, _, pairs, _ := sections(vector, m.ids())
+		if slices.Max(items) != want || slices.Max(pairs) != want {
+			t.Errorf("items %v and pairs %v, want %d customers", items, pairs, want)
+		}
 	}
 }

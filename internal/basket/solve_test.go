@@ -143,7 +143,8 @@ func TestRareItemsGetNeighboursAcrossNodes(t *testing.T) {
 	}
 	m := Fit(logs...)
 	dense, onDevice := logs[0].Count(m), sparse.New(CountsLen(m.ids()))
-	logs[0].CountInto(onDevice, m)
+	held := logs[0].holdout()
+	logs[0].count(onDevice, m, logs[0].itemSets(held), held)
 	for i, want := range dense {
 		if onDevice.At(i) != want {
 			t.Fatalf("sparse count %d is %d, want %d", i, onDevice.At(i), want)

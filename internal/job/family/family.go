@@ -70,8 +70,8 @@ type Tally interface {
 	Advance(params []float32, sum []int64)
 }
 
-// SparseTally is an optional interface of a Tally whose vector is almost all zeros on a node with
-// few examples.
+// SparseTally is an optional interface of a Tally whose vector is almost all zeros on a device.
+// Only devices use it, so a tally that counts customers must count all rows as one customer's.
 type SparseTally interface {
 	// CountInto writes the result of ContributeFrom to a vector of zeros. If `from` is nil, it writes
 	// the result of Contribute for x and y.

@@ -79,8 +79,11 @@ func (basketTally) Contribute(_, _, _ []float32, _ *family.Cache) ([]int32, erro
 func (t basketTally) ContributeFrom(
 	params []float32, from family.Source, _ *family.Cache,
 ) ([]int32, error) {
-	vector := make([]int32, t.Len())
-	return vector, t.CountInto(sparse.Dense(vector), params, nil, nil, from)
+	source, ok := from.(basket.Source)
+	if !ok {
+		return nil, basket.ErrNeedsLog
+	}
+	return source.Log.Count(basket.View(params, t.ids)), nil
 }
 
 func (t basketTally) CountInto(
@@ -90,7 +93,7 @@ func (t basketTally) CountInto(
 	if !ok {
 		return basket.ErrNeedsLog
 	}
-	source.Log.CountInto(vector, basket.View(params, t.ids))
+	source.Log.CountDevice(vector, basket.View(params, t.ids))
 	return nil
 }
 
