@@ -40,8 +40,8 @@ func voterEntries(s *state.State) (out []*choirv1.CoordinatorEntry) {
 	return out
 }
 
-// CreateToken creates tokens. Each token admits one coordinator, or the requested number of nodes
-// (one by default). The secrets appear only in the reply; the log stores their hashes.
+// CreateToken creates tokens. Each token admits one coordinator or device, or the requested number
+// of nodes (one by default). The secrets appear only in the reply; the log stores their hashes.
 func (c operatorsService) CreateToken(
 	ctx context.Context, req *choirv1.CreateTokenRequest,
 ) (*choirv1.CreateTokenReply, error) {

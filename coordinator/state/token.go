@@ -12,15 +12,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Token is an enrolment token. It admits one or more nodes, or allows one machine to request to
-// join as a coordinator.
+// Token is an enrolment token. It admits one or more nodes or one device, or allows one machine to
+// request to join as a coordinator.
 type Token struct {
 	SecretHash Digest
 	Expires    int64 // expiry time, in Unix milliseconds
 	Role       string
 	Labels     map[string]string
-	// Node is the name of the node or coordinator that used the token. It is empty for an unused
-	// token and for a multi-use token.
+	// Node is the name of the node, device or coordinator that used the token. It is empty for an
+	// unused token and for a multi-use token.
 	Node string
 	Key  []byte // public key of the machine that used the token
 	// Incident is true if someone has tried to use the token again with a different key.
@@ -59,7 +59,7 @@ func (t *transition) createToken(c *choirv1.CreateToken) error {
 		return fmt.Errorf("token %s %w", c.Id, ErrExists)
 	}
 	if c.Role != roleNode && c.Role != roleCoordinator && c.Role != device.Role {
-		return fmt.Errorf("cannot create a token for role %q: tokens are only for nodes and coordinators",
+		return fmt.Errorf("cannot create a token for role %q: expected node, device or coordinator",
 			c.Role)
 	}
 	if c.Uses == 1 || c.Uses > MaxUses || c.Uses > 0 && c.Role != roleNode {

@@ -105,7 +105,10 @@ func (s settings) config() node.Config {
 
 func (s settings) deps() node.Deps {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: s.Level}))
-	return node.Deps{Log: log.With("node", s.Name), Dial: dial, Now: time.Now, Rand: rand.Reader,
+	if !s.Device {
+		log = log.With("node", s.Name)
+	}
+	return node.Deps{Log: log, Dial: dial, Now: time.Now, Rand: rand.Reader,
 		Keys: s.openKeys, Replies: s.Replies}
 }
 
