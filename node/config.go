@@ -40,7 +40,7 @@ type Config struct {
 	Dir  string // directory for keys, data and unfinished work; created with mode 0700
 	// Device makes the node a device, which holds one person's rows and takes only jobs with
 	// `population: devices`. Its name is derived from its key, so Name must be empty. A device
-	// ignores Alone, ServeWorse, Report and Queries, and its default erasure delay is 5 minutes.
+	// ignores Alone, ServeWorse, Report, Queries and Erasures: it executes erasure orders at once.
 	Device bool
 	// HTTP is the address of the prediction server. If it is empty, the server does not listen. A
 	// non-loopback address requires Certificate and Key.
@@ -157,11 +157,9 @@ func (c Config) consent() training.Consent {
 }
 
 // asDevice returns the configuration with which the named device runs. One person's rows are too
-// few to compare models, and too revealing to report on. A device has little uptime, and no owner
-// who could cancel an erasure order.
+// few to compare models, and too revealing to report on.
 func (c Config) asDevice(name string) Config {
 	c.Name, c.Alone, c.ServeWorse, c.Report, c.Queries = name, false, true, new(false), ""
-	c.Erasures.Delay = cmp.Or(c.Erasures.Delay, 5*time.Minute)
 	return c
 }
 

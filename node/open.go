@@ -260,6 +260,9 @@ func (n *Node) openErasure(machine func() time.Time) error {
 	n.erasures = &erasure.Queue{Config: n.cfg.Erasures, Rows: n.eraser, Log: n.deps.Log,
 		Confirm: n.orders.Confirm}
 	n.orders.Handlers[audit.OrderErase] = n.erasures.Enqueue
+	if n.cfg.Device {
+		n.orders.Handlers[audit.OrderErase] = n.erasures.Execute
+	}
 	if err := n.erasures.Open(n.cfg.Dir, n.box); err != nil {
 		return err
 	}

@@ -220,7 +220,7 @@ func (q *Queue) run(ctx context.Context) {
 		case <-q.wake:
 			q.logError(ctx, q.hide(ctx))
 		case <-next:
-			q.logError(ctx, errors.Join(q.confirmDue(), q.destroy(ctx, false), q.hide(ctx)))
+			q.logError(ctx, errors.Join(q.confirm(false), q.destroy(ctx, false), q.hide(ctx)))
 		}
 	}
 }
@@ -260,12 +260,12 @@ func (q *Queue) hide(ctx context.Context) error {
 	return err
 }
 
-// confirmDue signs a confirmation for each executed or cancelled erasure order whose confirmation
-// time has come.
-func (q *Queue) confirmDue() (failed error) {
+// confirm signs a confirmation for each executed or cancelled erasure order whose confirmation
+// time has come. If the all argument is true, it ignores that time.
+func (q *Queue) confirm(all bool) (failed error) {
 	err := q.change(func(b *queueState) error {
 		for i := range b.Entries {
-			if e := &b.Entries[i]; e.Outcome != "" && e.Answer <= b.Ran {
+			if e := &b.Entries[i]; e.Outcome != "" && (all || e.Answer <= b.Ran) {
 				if err := q.Confirm(e.Number, e.Outcome, e.Gaps); err != nil {
 					failed = cmp.Or(failed, err)
 				} else {
@@ -347,7 +347,7 @@ func (q *Queue) Cancel(ctx context.Context, numbers []uint64) error {
 	if err != nil {
 		return fmt.Errorf("nothing was cancelled: %w", err)
 	}
-	return errors.Join(q.hide(context.WithoutCancel(ctx)), q.confirmDue())
+	return errors.Join(q.hide(context.WithoutCancel(ctx)), q.confirm(false))
 }
 
 // Pending describes an erasure order whose rows have not been destroyed yet.
