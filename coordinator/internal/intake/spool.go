@@ -14,6 +14,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -26,7 +27,7 @@ const (
 	// maximum size of one envelope.
 	spoolQuota = 4 << 30
 	// partialUploadTTL is how long an interrupted upload is kept on disk so that the node can
-	// resume it.
+	// resume it. It does not apply to devices, which may return only once a night.
 	partialUploadTTL = 15 * time.Minute
 	// slowAfter is the time after which an unfinished upload is considered slow. Slow uploads may
 	// be evicted when the disk quota for uploads is used up.
@@ -43,7 +44,8 @@ const (
 //
 // The total size of the files is limited by a quota, in which each upload reserves its full size
 // when it starts. Slow uploads are guaranteed only half of the quota, so that they cannot block
-// fast uploads.
+// fast uploads. The interrupted uploads of devices are guaranteed nothing: they stay until their
+// attempt ends or any other upload needs their space.
 type spool struct {
 	*disk.Gate
 	dir   string
@@ -77,6 +79,9 @@ type partialUpload struct {
 	// `expiry` is the timer that deletes an interrupted upload unless the node resumes it in time.
 	// It is nil while a stream is open.
 	expiry *time.Timer
+	// parked is the time at which a device's upload was interrupted. It is zero while a stream is
+	// open, and for other nodes.
+	parked time.Time
 	// holders is the number of spooledEnvelope values that refer to this upload's file. The file
 	// must not be changed or deleted while any exist.
 	holders int
@@ -187,6 +192,7 @@ func (s *spool) partialFor(
 // short, it evicts slow uploads, starting with those that have received the fewest bytes. It stops
 // evicting once the slow uploads use at most half of the quota. s.mu must be held.
 func (s *spool) reserveQuota(size int64, isSlow bool) bool {
+	s.evictParked(size)
 	if !isSlow && s.used+size <= s.quota {
 		return true
 	}
@@ -205,12 +211,36 @@ func (s *spool) reserveQuota(size int64, isSlow bool) bool {
 	return s.used+size <= s.quota
 }
 
-// slow returns the slow uploads, sorted by bytes received, and their total size. s.mu must be held.
+// evictParked deletes the interrupted uploads of devices, longest idle first, until a new upload of
+// the given size fits in the quota. s.mu must be held.
+func (s *spool) evictParked(size int64) {
+	if s.used+size <= s.quota {
+		return
+	}
+	var parked []*partialUpload
+	for _, all := range s.partials {
+		for _, p := range all {
+			if !p.parked.IsZero() && p.holders == 0 {
+				parked = append(parked, p)
+			}
+		}
+	}
+	slices.SortFunc(parked, func(a, b *partialUpload) int { return a.parked.Compare(b.parked) })
+	for _, p := range parked {
+		if s.used+size <= s.quota {
+			return
+		}
+		s.remove(p, nil)
+	}
+}
+
+// slow returns the slow uploads, sorted by bytes received, and their total size. It omits the
+// interrupted uploads of devices. s.mu must be held.
 func (s *spool) slow() (slow []*partialUpload, size int64) {
 	now := time.Now()
 	for _, all := range s.partials {
 		for _, p := range all {
-			if p.received < p.size && now.After(p.slowFrom) {
+			if p.received < p.size && now.After(p.slowFrom) && p.parked.IsZero() {
 				slow, size = append(slow, p), size+p.size
 			}
 		}
@@ -229,7 +259,7 @@ func (p *partialUpload) detach(why error) {
 	if p.expiry != nil {
 		p.expiry.Stop()
 	}
-	p.writer, p.expiry = nil, nil
+	p.writer, p.expiry, p.parked = nil, nil, time.Time{}
 }
 
 // remove removes a partial upload from the spool. s.mu must be held.
@@ -312,7 +342,7 @@ func (w *spoolWriter) write(chunk []byte) error {
 }
 
 // end is called when an upload stream ends, and normally deletes the upload. If keep is true and
-// the upload is resumable, the upload instead stays on disk for partialUploadTTL.
+// the upload is resumable, the upload instead stays on disk; see partialUploadTTL.
 func (w *spoolWriter) end(keep bool) {
 	// The error from Close is ignored. Uploads need not be durable, because nodes resend
 	// uncommitted updates.
@@ -326,6 +356,10 @@ func (w *spoolWriter) end(keep bool) {
 	p.writer = nil
 	if !keep || p.digest == "" {
 		s.remove(p, nil)
+		return
+	}
+	if device.IsName(p.node) {
+		p.parked = time.Now()
 		return
 	}
 	var expiry *time.Timer

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/disk"
+	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -149,5 +150,29 @@ func TestSlowUploadsCannotUseUpTheQuota(t *testing.T) {
 		faster.end(false)
 		waits("a")
 		s.holds(2)
+	})
+}
+
+func TestPartialUploadsOfDevicesStayUntilTheirSpaceIsNeeded(t *testing.T) {
+	withSpool(t, func(t *testing.T, s testSpool) {
+		phone := func(i byte) string { return device.Name([]byte{i}) }
+		for i := range byte(4) {
+			s.send(phone(i), "e", 0, "0").end(true)
+			time.Sleep(24 * time.Hour)
+		}
+		open := []*spoolWriter{s.send(phone(0), "e", 1, "1"), s.send("a", "e", 0, "0")}
+		s.send(phone(2), "e", 1, "1").end(true) // phone 1 was idle longest
+		s.send(phone(3), "e", 1, "1").end(true)
+		s.evicted[sender{node: "slow"}] = true
+		open = append(open, s.send("slow", "e", 0, "0"), s.send("b", "e", 0, "0"))
+		if len(s.stopped) > 0 {
+			t.Errorf("evicted open streams: %v", s.stopped)
+		}
+		for _, w := range open {
+			w.end(true)
+		}
+		s.holds(4)
+		s.dropAttempt(attempt.ID{})
+		s.holds(0)
 	})
 }
