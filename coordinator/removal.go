@@ -38,24 +38,29 @@ const (
 // request must be signed with the key of the certificate in question, so nobody can ask about
 // another member.
 func (c enrolmentService) Membership(
-	_ context.Context, req *choirv1.MembershipRequest,
+	ctx context.Context, req *choirv1.MembershipRequest,
 ) (*choirv1.MembershipReply, error) {
 	id, err := requester(req, c.roots(), c.deps.Now())
 	if err != nil {
 		return nil, status.Errorf(codes.InvalidArgument, "membership: %v", err)
 	}
-	return &choirv1.MembershipReply{Ended: c.membershipEnded(id), Lost: c.enrolmentLost(id),
+	return &choirv1.MembershipReply{Ended: c.membershipEnded(id), Lost: c.enrolmentLost(ctx, id),
 		TimeMs: c.deps.Now().UnixMilli()}, nil
 }
 
 // enrolmentLost reports whether a node's enrolment was lost when the federation was restored from a
 // backup, or because the node is a device that expired. Such a node can enrol again.
-func (c enrolmentService) enrolmentLost(id seal.Identity) bool {
+func (c enrolmentService) enrolmentLost(ctx context.Context, id seal.Identity) bool {
 	s := c.replica.State()
-	// An unknown device with a valid certificate has only just enrolled at another coordinator.
-	expired := device.IsName(id.Name) && c.deps.Now().After(id.Certificate.NotAfter)
-	return id.Role == seal.RoleNode && s.Member(id.Name).Key == nil &&
-		(expired || len(s.Restored.Numbers) > 0) && c.freshness.ready() == nil
+	if id.Role != seal.RoleNode || s.Member(id.Name).Key != nil || c.freshness.ready() != nil {
+		return false
+	}
+	if device.IsName(id.Name) {
+		// The device may have just enrolled at another coordinator, so catch up first. A valid
+		// certificate proves nothing: a leader whose clock was ahead expires devices early.
+		return c.freshness.confirm(ctx) == nil && c.replica.State().Member(id.Name).Key == nil
+	}
+	return len(s.Restored.Numbers) > 0
 }
 
 // requester verifies a membership request and returns the sender's identity. It accepts expired
