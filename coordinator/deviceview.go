@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/protocol/device"
 )
 
-// visibleTo returns the state with only the jobs and releases whose models a caller may read. Anyone
-// can install an app, so a device must not get the models of shops.
+// visibleTo returns the state with only the jobs and releases whose models a caller may read.
+// Anyone can install an app, so a device must not get the models of shops.
 func visibleTo(s *state.State, caller string) *state.State {
 	if !device.IsName(caller) {
 		return s

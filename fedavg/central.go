@@ -66,8 +66,8 @@ func (c *Client) scaleToClip(v []float32) {
 	}
 }
 
-// clippedTally scales each device's counts to exactly the clip norm, which gives the most signal for
-// the same noise.
+// clippedTally scales each device's counts to exactly the clip norm, which gives the most signal
+// for the same noise.
 type clippedTally struct{ tallyLearner }
 
 func (t clippedTally) shape() Shape {

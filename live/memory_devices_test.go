@@ -61,8 +61,8 @@ func TestDeviceProcess(t *testing.T) {
 	must(n.Run(t.Context()))
 }
 
-// A device stays within "memory: 64MiB" while it trains, evaluates and serves a recommender, and then
-// its successor.
+// A device stays within "memory: 64MiB" while it trains, evaluates and serves a recommender, and
+// then its successor.
 func TestMemoryOfDevices(t *testing.T) {
 	tier.Scale.Require(t)
 	self, err := os.Executable()

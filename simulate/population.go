@@ -82,8 +82,8 @@ func (t *trial) defaultCohortSize() int {
 	return min(max(cmp.Or(t.jobGoal, len(t.parts)), t.exp.Fleet.Least), len(t.parts))
 }
 
-// finalEvaluators returns the devices of a job's evaluation round, which admits devices until it has
-// both its goal and enough validation rows.
+// finalEvaluators returns the devices of a job's evaluation round, which admits devices until it
+// has both its goal and enough validation rows.
 func (t *trial) finalEvaluators(round int) (nodes []participant) {
 	for n := t.cohortSize; ; n += t.cohortSize {
 		rows := 0

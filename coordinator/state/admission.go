@@ -12,8 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// MayAdmit reports whether a round of a device job may take the named node: it is an enrolled device
-// that matches the job's labels and has privacy budget left.
+// MayAdmit reports whether a round of a device job may take the named node: it is an enrolled
+// device that matches the job's labels and has privacy budget left.
 func (s *State) MayAdmit(j *Job, spec *choirv1.JobSpec, round uint64, name string) bool {
 	n := s.Member(name)
 	return device.IsName(name) && n.Key != nil && n.May(spec) && j.Refuses(s.Ledger, name, round) == ""
@@ -33,8 +33,8 @@ func (t *transition) checkDevices(j *Job, r *Round, names []string, ms int64) er
 	return checkTime(ms)
 }
 
-// inviteDevices sets the cohort and the goal of a device job's new round. Only a masked round starts
-// with a cohort.
+// inviteDevices sets the cohort and the goal of a device job's new round. Only a masked round
+// starts with a cohort.
 func (t *transition) inviteDevices(
 	j *Job, spec *choirv1.JobSpec, r *Round, c *choirv1.OpenRound,
 ) error {

@@ -11,8 +11,8 @@ import (
 	"choir.example/model"
 )
 
-// Defaults of a job with protect: node. A round that closes early still gets the full noise, and its
-// devices have spent their budget, so rounds wait much longer than those of other device jobs.
+// Defaults of a job with protect: node. A round that closes early still gets the full noise, and
+// its devices have spent their budget, so rounds wait much longer than those of other device jobs.
 const (
 	centralGoal     = 100
 	centralWait     = 24 * time.Hour

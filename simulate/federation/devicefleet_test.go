@@ -23,7 +23,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// deviceFleet is a federation of real devices in virtual time. A device runs only while it is online.
+// deviceFleet is a federation of real devices in virtual time. A device runs only while it is
+// online.
 type deviceFleet struct {
 	*shops
 	phones []*runningNode
@@ -148,7 +149,8 @@ func (f *deviceFleet) submitFile(name, keys string) (reply *choirv1.SubmitJobRep
 	return reply
 }
 
-// finished returns a condition that holds once a job has finished. It fails the test if the job fails.
+// finished returns a condition that holds once a job has finished. It fails the test if the job
+// fails.
 func (f *deviceFleet) finished(name string) func() bool {
 	return func() bool {
 		job := f.job(name)

@@ -102,7 +102,8 @@ func TestMaskedJobWithoutUnusedRows(t *testing.T) {
 		spec.Start = &choirv1.ReleaseRef{Model: "first"}
 		reply, err := f.Operator().SubmitJob(f.t.Context(), &choirv1.SubmitJobRequest{Spec: spec,
 			Validation: []byte("x,z,bought\n0.9,0.1,true\n0.1,0.9,false\n")})
-		if f.must(err); strings.Contains(reply.String(), warning) {
+		f.must(err)
+		if strings.Contains(reply.String(), warning) {
 			t.Error(reply.Warnings)
 		}
 		f.connectEach(f.phones)

@@ -277,7 +277,7 @@ func TestTablesDoNotListDevices(t *testing.T) {
 		spec.Protocol = state.SpecNeeds(spec)
 		reply, err := f.Operator().SubmitJob(f.t.Context(), &choirv1.SubmitJobRequest{Spec: spec})
 		f.must(err)
-		if len(reply.Warnings) > 0 {
+		if len(reply.Warnings) != 1 || !strings.Contains(reply.Warnings[0], "only devices are enrolled") {
 			t.Error(reply.Warnings)
 		}
 	})

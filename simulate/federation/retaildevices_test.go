@@ -27,8 +27,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// These tests run Online Retail with one customer on each of 1,000 real devices. Twenty are online at
-// once, and a third never return after they have enrolled.
+// These tests run Online Retail with one customer on each of 1,000 real devices. Twenty are online
+// at once, and a third never return after they have enrolled.
 const retailDevices, retailOnline = 1000, 20
 
 // post sends a request to a running device, as its app would.
@@ -103,7 +103,8 @@ func withNextItemFleet(t *testing.T, test func(f *deviceFleet, all, returning *d
 	})
 }
 
-// lastItemHitRate returns HR@10 for each customer's last item, which no device has. A tie is a miss.
+// lastItemHitRate returns HR@10 for each customer's last item, which no device has. A tie is a
+// miss.
 func lastItemHitRate(m *model.Model, h *datasets.Histories) float64 {
 	queries, seen := h.Queries(20, true)
 	p, scores, hits := family.Of(m.Network.Family()).Predictor(m.Params), make([]float32, h.MaxItem+1), 0

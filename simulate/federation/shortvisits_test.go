@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/protocol/device"
 	"choir.example/internal/rpc"
 	"choir.example/internal/rpc/ownerid"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -71,6 +72,7 @@ func (f *deviceFleet) giveFirstOrder(role seal.Role, o *audit.Order, secret []by
 }
 
 func TestOneVisitErasesAndConfirms(t *testing.T) {
+	tier.Long.Require(t)
 	schema, err := schemas.ParseSchema([]byte(`{"name": "visits", "unit": "visit", "label": "bought",
 		"columns": [{"name": "customer", "kind": "id", "max": 99, "owner": true, "required": true},
 		{"name": "x", "kind": "numeric", "max": 1},
@@ -116,6 +118,7 @@ func TestOneVisitErasesAndConfirms(t *testing.T) {
 const twoPhoneJob = plainUpdates + "rounds: 1\ngoal: 2\nminimum_validation_rows: 2\n"
 
 func TestOneVisitCarriesOutARecall(t *testing.T) {
+	tier.Long.Require(t)
 	withDevices(t, 1, visits(t), func(f *deviceFleet) {
 		f.installVisitors(2)
 		f.submitFile("job", twoPhoneJob)
@@ -131,6 +134,7 @@ func TestOneVisitCarriesOutARecall(t *testing.T) {
 
 // A visit transfers at most 80 kB, which is less than the model, an update or the release.
 func TestTransfersResumeAcrossVisits(t *testing.T) {
+	tier.Long.Require(t)
 	withDevices(t, 1, visits(t), func(f *deviceFleet) {
 		f.installVisitors(2)
 		for _, p := range f.phones {
@@ -149,6 +153,7 @@ func TestTransfersResumeAcrossVisits(t *testing.T) {
 }
 
 func TestDeviceEnrolsAgainAfterAClockJump(t *testing.T) {
+	tier.Long.Require(t)
 	var ahead atomic.Int64
 	withDevices(t, 1, visits(t), func(f *deviceFleet) {
 		p := f.install(datasets.Parts{})

@@ -33,8 +33,9 @@ const (
 	batchPayloads  = 3
 )
 
-// defersSum reports whether a batch with this node's update is summed only when the round is merged.
-// Devices arrive one by one, and a sum can be thousands of times larger than a sparse update.
+// defersSum reports whether a batch with this node's update is summed only when the round is
+// merged. Devices arrive one by one, and a sum can be thousands of times larger than a sparse
+// update.
 //
 // Such a batch always has the format batchPayloads. The merge needs each payload's salt, and could
 // not verify the envelope of a device that has expired since.

@@ -15,8 +15,8 @@ import (
 
 // A round can take a second, while a device stays online for a minute. The few devices that are
 // online would then train all rounds among themselves. So a device that has trained rests until a
-// part of the fleet has had its turn. The rest has a time limit, because many enrolled devices never
-// return.
+// part of the fleet has had its turn. The rest has a time limit, because many enrolled devices
+// never return.
 const (
 	restingShare = 4 // at most one device in this many is resting
 	maxRest      = 10 * time.Minute

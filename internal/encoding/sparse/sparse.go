@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// Support places a list of values in a longer vector whose other elements are zero. It is immutable.
+// Support places a list of values in a longer vector whose other elements are zero. It is
+// immutable.
 type Support struct {
 	Len     int     // length of the whole vector
 	Indexes []int32 // position of each value, in increasing order

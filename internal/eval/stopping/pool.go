@@ -53,8 +53,8 @@ func (r Rule) Latest(curve []Point) (Point, bool) {
 }
 
 // Replaces reports whether the best earlier model is released instead of the last one. Both were
-// evaluated on the same n rows. With Pooled, its loss must be lower by the fraction 2/√n. That is two
-// standard errors if the difference on one row is typically as large as the mean loss.
+// evaluated on the same n rows. With Pooled, its loss must be lower by the fraction 2/√n. That is
+// two standard errors if the difference on one row is typically as large as the mean loss.
 func (r Rule) Replaces(labelTask task.Task, best, last Point) bool {
 	if !r.Pooled {
 		return r.Better(labelTask, best, last)

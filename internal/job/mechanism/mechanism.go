@@ -118,8 +118,8 @@ const (
 	MaxDelta = 1e-2
 )
 
-// Check returns an error unless p holds valid private settings whose defaults have been filled in by
-// protect.Plan.
+// Check returns an error unless p holds valid private settings whose defaults have been filled in
+// by protect.Plan.
 func Check(p Privacy) error {
 	if Central(p) {
 		return checkCentral(p)

@@ -14,8 +14,8 @@ import (
 )
 
 // central is the Protection of a job with protect: node; see mechanism.Central. Neighbouring data
-// sets replace one device's contributions by zeros. Each contribution, to statistics or to training,
-// costs one Gaussian mechanism.
+// sets replace one device's contributions by zeros. Each contribution, to statistics or to
+// training, costs one Gaussian mechanism.
 type central struct{ fedavg.Privacy }
 
 func (c central) plan(int) (fedavg.Privacy, error) {
@@ -69,8 +69,8 @@ func Zeros(s fedavg.Shape) *fedavg.Update {
 }
 
 // NoiseSum returns all that may be used of a round's exact sum: its vectors with noise on every
-// coordinate, and the job's goal as their divisor. It overwrites the exact vectors. Round 0 collects
-// statistics. At most one result for the same updates may ever be published.
+// coordinate, and the job's goal as their divisor. It overwrites the exact vectors. Round 0
+// collects statistics. At most one result for the same updates may ever be published.
 func NoiseSum(
 	a *fedavg.Algorithm, exact *fedavg.Sum, round uint64, goal int, random RandSource,
 ) *fedavg.Sum {

@@ -29,8 +29,8 @@ func (l *Ledger) checkContribution(j Job) error {
 	return l.checkAffordable(c, j.Policy)
 }
 
-// OpenAccount records a job without charging anything. The ledger must exist before the first upload
-// to a private job, or the next start would take it for lost.
+// OpenAccount records a job without charging anything. The ledger must exist before the first
+// upload to a private job, or the next start would take it for lost.
 func (l *Ledger) OpenAccount(j Job) error {
 	c, _ := l.contribution(j)
 	a, _ := l.current().account(j)

@@ -43,8 +43,8 @@ func (g centralGuard) compute(
 	})
 }
 
-// contribute returns a clipped update that the ledger has paid for. It downloads the model before it
-// looks at the rows. Any later failure could depend on them, so the update is then zeros.
+// contribute returns a clipped update that the ledger has paid for. It downloads the model before
+// it looks at the rows. Any later failure could depend on them, so the update is then zeros.
 func (w *Trainer) contribute(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (_ *fedavg.Update, err error) {
