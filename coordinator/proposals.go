@@ -14,7 +14,8 @@ import (
 // shareableColumns returns the columns for which the terms of a submitted or updated job allow
 // value proposals. An update without table settings, as from an older client, keeps the columns.
 func shareableColumns(s *state.State, cmd *choirv1.SubmitJob) ([]string, error) {
-	if cmd.Spec.EveryMs == 0 || len(cmd.Spec.Schema) == 0 || jobspec.Declare(cmd.Spec).Guarded() {
+	d := jobspec.Declare(cmd.Spec)
+	if cmd.Spec.EveryMs == 0 || len(cmd.Spec.Schema) == 0 || d.Guarded() || d.Devices {
 		return nil, nil
 	}
 	if j := s.Jobs[cmd.Spec.Name]; j != nil && len(cmd.TableSettings) == 0 {

@@ -85,8 +85,8 @@ choir_result choir_leave(choir_node node, char **out);
  * even if the call fails. */
 choir_result choir_close(choir_node node, char **out);
 
-/* Creates the table that a schema names, or extends that table's schema. schema is JSON with the
- * same keys as a schema file. Setting the same schema again has no effect. */
+/* Creates the table that a schema names, or extends that table's schema. schema is the text of a
+ * schema file, in YAML or JSON. Setting the same schema again has no effect. */
 choir_result choir_set_schema(choir_node node, const char *schema, char **out);
 
 /* Stores a batch of up to 10,000 rows and 8 MiB, durably and atomically. rows is either JSON Lines

@@ -81,6 +81,7 @@ func New(records []audit.Record, cfg Config) *Report {
 	// Add the privacy policy to the report. The loop above normally does this, but not if the
 	// report's date range contains no log records.
 	r.OutsideRounds.recordPolicy()
+	r.OutsideRounds.addDevices()
 	r.addNodes()
 	r.addOrders(records[:end])
 	r.Summary = r.summary()

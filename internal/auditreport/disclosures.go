@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/present/format"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 )
 
@@ -27,6 +28,7 @@ type OutsideRounds struct {
 	Changes []Event `json:"changes"`
 	// ProtectedNodes lists the nodes that had sent an update in a masked or private round by the
 	// report's last day. These nodes no longer send the information in Disclosures.
+	// Devices are omitted, because they never send it.
 	ProtectedNodes []string `json:"protected_nodes"`
 	// Always describes the information that nodes keep sending even after they have stopped sending
 	// the items in `Disclosures`.
@@ -35,6 +37,8 @@ type OutsideRounds struct {
 	// forbids is true if the policy, as of the record being read, forbids sending the information
 	// in Disclosures.
 	forbids bool
+	// devices and named are true once a device or a named node has enrolled.
+	devices, named bool
 }
 
 // Disclosure is one kind of information that nodes send without secure aggregation or noise.
@@ -108,13 +112,18 @@ func (r *builder) readOutsideRounds(record audit.Record) {
 	if r.inPeriod {
 		o.recordPolicy()
 	}
+	if e, ok := record.(*audit.Enrolled); ok {
+		o.devices, o.named = o.devices || device.IsName(e.Node), o.named || !device.IsName(e.Node)
+	}
 	batch, ok := record.(*audit.BatchAccepted)
 	if !ok {
 		return
 	}
 	if j := r.jobs[batch.Job]; j.Masks != nil || j.Privacy != nil {
 		for _, u := range batch.Accepted {
-			o.ProtectedNodes = insertSorted(o.ProtectedNodes, u.Node)
+			if !device.IsName(u.Node) {
+				o.ProtectedNodes = insertSorted(o.ProtectedNodes, u.Node)
+			}
 		}
 	}
 }
@@ -125,9 +134,21 @@ func (o *OutsideRounds) recordPolicy() {
 	o.Allowed, o.Forbidden = o.Allowed || !o.forbids, o.Forbidden || o.forbids
 }
 
+// addDevices notes that the section does not apply to devices, if any have enrolled.
+func (o *OutsideRounds) addDevices() {
+	if o.devices {
+		o.SwitchedOff = append(o.SwitchedOff, "Devices never send any of the above, so the list of "+
+			"nodes below omits them.")
+	}
+}
+
 func (o *OutsideRounds) finding() Finding {
 	const metrics = "live metrics, drift, import times and canary counts"
 	f := Finding{Topic: "Metrics", Section: "outside"}
+	if o.devices && !o.named {
+		f.Text = "All nodes are devices, which never send " + metrics + "."
+		return f
+	}
 	if !o.Allowed {
 		f.Text = "The policy prohibited nodes from sending " + metrics + " throughout the period. " +
 			"Nodes before version 5 still send canary counts."

@@ -20,6 +20,7 @@ package mobile
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -27,6 +28,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/node"
 	"choir.example/node/internal/erasure"
@@ -219,12 +221,17 @@ func (n *Node) Leave() error {
 	})
 }
 
-// SetSchema creates the table named in a schema, or extends that table's schema. The schema is a
-// JSON object with the same keys as a schema file. Setting the same schema again has no effect.
+// SetSchema creates the table named in a schema, or extends that table's schema. The schema is
+// the text of a schema file, in YAML or JSON. Setting the same schema again has no effect.
 func (n *Node) SetSchema(schema string) error {
 	return n.with(func(in *instance) error {
 		s := &schemas.Schema{}
-		if err := decode(schema, s); err != nil {
+		// JSON has its own decoder, because apps may send nulls and escapes that YAML rejects.
+		if !json.Valid([]byte(schema)) {
+			if err := yamlfile.Decode("schema", []byte(schema), s); err != nil {
+				return withCode(CodeInvalid, err)
+			}
+		} else if err := decode(schema, s); err != nil {
 			return withCode(CodeInvalid, fmt.Errorf("schema: %w", err))
 		}
 		s.Complete()

@@ -78,6 +78,13 @@ func StandingOf(s *choirv1.Standing) Standing {
 	return out
 }
 
+// AdviseForDevices adapts the fix in Warning to the release of a device job.
+func (s Standing) AdviseForDevices() {
+	if b := s.Baseline; b != nil && b.Verdict == "too_few_rows" && b.Split != "public" {
+		b.fix = "raise minimum_validation_rows, enrol more devices if needed, and train again"
+	}
+}
+
 // BaselineFix is the advice for a model that is not clearly better than its baseline.
 const BaselineFix = "do not rely on its predictions; add rows, or columns that say more about " +
 	"the label, and train again"

@@ -150,7 +150,13 @@ func (t *Terms) participants() string {
 		return t.nodes()
 	}
 	goal := "an update from every eligible node"
-	if t.Goal > 0 {
+	switch {
+	case t.Devices && t.Goal == 0:
+		return fmt.Sprintf("%s; each round takes the devices that check in; minimum cohort %d",
+			t.selection(), t.MinimumCohort)
+	case t.Devices:
+		goal = format.Count(t.Goal, "update") + ", but counts and evaluations may take more"
+	case t.Goal > 0:
 		goal = format.Count(t.Goal, "update")
 	}
 	return fmt.Sprintf("%s; each round waits for %s; minimum cohort %d", t.selection(), goal,
@@ -159,18 +165,19 @@ func (t *Terms) participants() string {
 
 // selection describes which nodes the job's conditions select.
 func (t *Terms) selection() string {
-	population := ""
+	everyone, some := "all", "those"
 	if t.Devices {
-		population = "devices, each with one person's rows: "
+		some = "devices (one person's rows each)"
+		everyone = "all " + some
 	}
 	if len(t.Where) == 0 {
-		return population + "all"
+		return everyone
 	}
 	var all []string
 	for _, c := range t.Where {
 		all = append(all, c.Label+" is "+join(c.Values, " or "))
 	}
-	return population + "those whose " + strings.Join(all, " and whose ")
+	return some + " whose " + strings.Join(all, " and whose ")
 }
 
 func (t *Terms) nodes() string {

@@ -5,9 +5,11 @@
 package timing
 
 import (
+	"encoding/json"
 	"fmt"
 	"time"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -74,11 +76,19 @@ func Lines(s *choirv1.JobStatus) (lines []string) {
 			since.text(fmt.Sprintf("the %d %sruns", total.Runs, textIf(total.LacksStart, "measured "))))
 	case run != nil:
 		lines = append(lines, run.text("the job"))
+	case len(s.Rounds) > 0 && isWithheld(s):
+		return []string{"duration and traffic are withheld, because the job has protect: node"}
 	case len(s.Rounds) > 0:
 		return []string{"duration and traffic are unknown, because the rounds ran on an older version " +
 			"of choir"}
 	}
 	return append(lines, roundLines(s)...)
+}
+
+// isWithheld reports whether the job's protection keeps the coordinators from measuring it.
+func isWithheld(s *choirv1.JobStatus) bool {
+	var settings struct{ Privacy mechanism.Privacy }
+	return json.Unmarshal(s.Algorithm, &settings) == nil && mechanism.Central(settings.Privacy)
 }
 
 // Duration formats seconds with about three significant digits: 42 ms, 1.25 s, 36.2 s, 4m10s, 3h5m.

@@ -46,6 +46,10 @@ func requiredProtocol(spec *choirv1.JobSpec) uint32 {
 
 // specOf converts a description whose defaults are filled in to a validated specification.
 func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
+	if p := d.Privacy; d.ForDevices() && p.Epsilon != 0 && !p.Protects() {
+		return nil, yamlfile.Locate(s.path,
+			setting.Errorf("privacy", ": epsilon protects nothing unless you set protect: node"))
+	}
 	spec, err := d.Spec(s.schema)
 	if err != nil {
 		return nil, yamlfile.Locate(s.path, err)

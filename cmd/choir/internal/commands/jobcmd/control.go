@@ -22,6 +22,12 @@ type jobNameFlags struct {
 	Name string `arg:"" help:"The job's name." identifier:""`
 }
 
+// checkInMessages describes the actions that do not wait for a round that admits devices.
+var checkInMessages = map[string]string{
+	state.ActionStop:  "stops now; a round that is waiting for devices discards its updates",
+	state.ActionPause: "pauses now; a round that is waiting for devices keeps its updates",
+}
+
 // control sends an action for the job to the coordinators and prints what will happen.
 func (c jobNameFlags) control(
 	ctx context.Context, t *cli.Terminal, action string, rounds uint64, message string,
@@ -40,6 +46,13 @@ func (c jobNameFlags) control(
 		return client.JobError(c.Name, err)
 	}
 	client.PrintWarnings(t.Err, reply.Warnings)
+	if action == state.ActionStop || action == state.ActionPause {
+		// The action has succeeded, so an error here only leaves the general message.
+		s, _ := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
+		if declaredBy(s).ChecksIn() {
+			message = checkInMessages[action]
+		}
+	}
 	if reply.Early {
 		message = "is starting its next run"
 	} else if action == state.ActionResume || action == state.ActionContinue {

@@ -122,7 +122,23 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintf(t.Out, "updated job %s:\n", c.Name)
 	}
 	v.print(t.Out)
+	if !c.DryRun {
+		v.printShortcut(t.Out, present)
+	}
 	return nil
+}
+
+// printShortcut says how to apply the update during the run of a device job, which may take days.
+func (v *updateView) printShortcut(out io.Writer, s *choirv1.JobStatus) {
+	d := declaredBy(s)
+	if !d.Devices || !v.Pending || v.Waits != "" || !v.Begins.IsZero() {
+		return
+	}
+	fmt.Fprintf(out, "to end a run that is waiting for devices and apply the update now, run "+
+		"choir job stop %s, then choir job continue %[1]s\n", s.Name)
+	if d.Privacy.Protects() {
+		fmt.Fprintln(out, "if that run has closed a round, a private job then waits a full interval")
+	}
 }
 
 // readJobFile checks the arguments and reads the job file. With --merge, there is none.

@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/metricfmt"
@@ -84,6 +86,8 @@ type jobView struct {
 	metricfmt.Standing // of the job's last release
 
 	why *reasons.Reason // structured form of Reason, including its code
+	// admitting is true if Reason is the progress of a round that admits devices.
+	admitting bool
 }
 
 // excludedNode is a node that is online but not invited to the job's rounds.
@@ -143,7 +147,17 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	if view.AnyPublished(v.Variants) {
 		v.Standing = metricfmt.StandingOf(s.Standing)
 	}
+	d := declaredBy(s)
+	if d.Devices {
+		v.Standing.AdviseForDevices()
+	}
+	v.admitting = d.ChecksIn() && s.State == state.JobRunning && why != nil
 	return v
+}
+
+// declaredBy returns the population and protection of a job. s may be nil.
+func declaredBy(s *choirv1.JobStatus) jobspec.Declared {
+	return jobspec.Declare(&choirv1.JobSpec{Algorithm: s.GetAlgorithm()})
 }
 
 // stepText describes the current step of the open round. It returns nil unless the round uses

@@ -60,6 +60,7 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	track := tracker{server: server, stderr: t.Err, cluster: f.Cluster, root: f.Root}
 	defer track.end()
 	w := watcher{out: t.Out, printed: map[[2]uint64]bool{}}
+	defer w.progress.stop()
 	terms := termsCache{fetch: func(ctx context.Context) (*choirv1.JobStatus, error) {
 		return f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 	}}
@@ -113,12 +114,18 @@ type watcher struct {
 	excluded          map[excludedNode]bool // excluded nodes that were already reported
 	stragglerLines    []string              // last printed lines about slow nodes
 	stragglersPrinted time.Time
-	warned            bool   // whether a quantisationWarning has been printed
-	release           uint64 // the job's release in the previous status
+	warned            bool     // whether a quantisationWarning has been printed
+	release           uint64   // the job's release in the previous status
+	progress          throttle // lines about a round that admits devices
 }
 
 // print prints the job's state and any finished attempts that have not been printed yet.
 func (w *watcher) print(v jobView) error {
+	if !v.admitting {
+		w.progress.stop()
+	}
+	w.progress.mu.Lock()
+	defer w.progress.mu.Unlock()
 	for _, r := range v.Rounds {
 		key := [2]uint64{r.Round, uint64(r.Attempt)}
 		if w.printed[key] || r.State != "closed" && r.State != "abandoned" {
@@ -176,6 +183,9 @@ func (w *watcher) print(v jobView) error {
 		return nil
 	}
 	w.state = stateText
+	if v.admitting && w.progress.holds(w.out, v.Name+": "+stateText) {
+		return nil
+	}
 	lines := []string{stateText}
 	if v.State == state.JobResting {
 		lines = slices.Concat(lines, v.Notes, v.qualityText(), v.Standing.Lines())

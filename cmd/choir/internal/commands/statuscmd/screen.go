@@ -27,7 +27,7 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	var b strings.Builder
 	if confirmed {
 		fmt.Fprintf(&b, "%s has %s\n\n", o.Cluster, overview.DescribeFleet(o))
-		if err := modelTable(models, o.TimeMs).Print(&b, "no models yet"); err != nil {
+		if err := modelTable(models, o).Print(&b, "no models yet"); err != nil {
 			return err
 		}
 		printMore(&b, len(o.Models)-len(models), "model")
@@ -54,6 +54,11 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 		line := "live metrics of " + m.Model + ": " + m.Blind
 		if all && m.Release > 0 && m.Live != nil && m.Blind != "" && !slices.Contains(blind, line) {
 			blind = append(blind, line)
+		}
+	}
+	if o.Nodes == 0 && o.Devices > 0 {
+		for i, line := range blind {
+			blind[i] = strings.Replace(line, "no node reports metrics", "devices never report them", 1)
 		}
 	}
 	if len(blind) > 0 {
@@ -104,13 +109,17 @@ func firstModels(o *choirv1.Overview) []*choirv1.ModelOverview {
 		func(a, b *choirv1.ModelOverview) int { return rank(a) - rank(b) })[:maxModels]
 }
 
-func modelTable(models []*choirv1.ModelOverview, nowMs int64) *cli.Table {
+func modelTable(models []*choirv1.ModelOverview, o *choirv1.Overview) *cli.Table {
+	nowMs := o.TimeMs
 	tab := cli.NewTable("MODEL", "RELEASE", "AGE", "LAST RUN", "NEXT RUN", "AT RELEASE", "LIVE",
 		"SERVED BY")
 	for _, m := range models {
 		release, age, live, served := "", "", formatMetric(m.Live), ""
 		if m.Release > 0 {
 			release, served = fmt.Sprint(m.Release), fmt.Sprintf("%d of %d", m.Serving, m.Due)
+		}
+		if m.Due == 0 && o.Devices > 0 {
+			served = "" // the coordinators do not track the releases of devices
 		}
 		if m.Canary {
 			release += " (canary)"
