@@ -19,7 +19,11 @@ func (a *assessor) checkBaseline(v *modelView) {
 	if v.Release == 0 {
 		return
 	}
-	text, fix := metricfmt.StandingOf(v.Standing).Warning()
+	standing := metricfmt.StandingOf(v.Standing)
+	if r, _ := a.State.Release(v.Model, v.Release); r.ForDevices {
+		standing.AdviseForDevices()
+	}
+	text, fix := standing.Warning()
 	degraded := slices.ContainsFunc(v.degradations,
 		func(d livequality.Degradation) bool { return d.Fleet })
 	if !degraded && !v.isUnmeasured() && baseline.Guesses(v.Live, v.liveWeight) {
