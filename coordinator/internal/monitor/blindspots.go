@@ -87,6 +87,9 @@ func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) 
 		if m.Live == nil && m.Release > 0 {
 			r, _ := a.State.Release(m.Model, m.Release)
 			why := cmp.Or(whyProtected(a.State, r), silence)
+			if r.ForDevices {
+				why = "devices never report them"
+			}
 			byReason[why] = append(byReason[why], m.Model)
 		}
 	}

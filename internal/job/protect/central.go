@@ -129,7 +129,8 @@ func FleetWarnings(
 		rounds++
 	}
 	active := max((rounds*goal+p.Contributions-1)/p.Contributions, goal)
-	if enrolled := int(math.Round(float64(active) * margin)); active > devices {
+	enrolled := int(math.Round(float64(active) * margin))
+	if active > devices {
 		warnings = append(warnings, fmt.Sprintf("the fleet is too small: %d rounds of %d updates need "+
 			"%d devices, but there are %d; use fewer rounds, or raise privacy.contributions",
 			rounds, goal, active, devices))

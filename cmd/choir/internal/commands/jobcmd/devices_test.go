@@ -40,7 +40,8 @@ func TestWatchThrottlesDevicesButPrintsTheNewestCount(t *testing.T) {
 func TestMessagesForDevices(t *testing.T) {
 	var out strings.Builder
 	update := &updateView{Pending: true}
-	if update.printShortcut(&out, &choirv1.JobStatus{}); out.Len() > 0 {
+	update.printShortcut(&out, &choirv1.JobStatus{})
+	if out.Len() > 0 {
 		t.Errorf("a job of shops has the advice %s", &out)
 	}
 	update.printShortcut(&out, deviceStatus())

@@ -10,10 +10,9 @@ import (
 func TestScreenOfDevices(t *testing.T) {
 	var out strings.Builder
 	err := printScreen(&out, &choirv1.Overview{Devices: 9,
-		Models:     []*choirv1.ModelOverview{{Model: "m", Release: 1}},
-		BlindSpots: []string{"live metrics of m: no node reports metrics"}}, true, false)
+		Models: []*choirv1.ModelOverview{{Model: "m", Release: 1}}}, true, false)
 	got := out.String()
-	if err != nil || strings.Contains(got, "0 of 0") || !strings.Contains(got, "devices never") {
+	if err != nil || strings.Contains(got, "0 of 0") || !strings.Contains(got, "9 devices") {
 		t.Error(got, err)
 	}
 }

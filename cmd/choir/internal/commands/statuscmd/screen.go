@@ -56,11 +56,6 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 			blind = append(blind, line)
 		}
 	}
-	if o.Nodes == 0 && o.Devices > 0 {
-		for i, line := range blind {
-			blind[i] = strings.Replace(line, "no node reports metrics", "devices never report them", 1)
-		}
-	}
 	if len(blind) > 0 {
 		fmt.Fprintf(&b, "\nNot monitored:\n  %s\n", strings.Join(blind, "\n  "))
 	}
