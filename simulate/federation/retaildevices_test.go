@@ -150,13 +150,15 @@ func TestRetailDevicesLearnCounts(t *testing.T) {
 
 func TestRetailDevicesLearnANetwork(t *testing.T) {
 	tier.Datasets.Require(t)
-	for _, updates := range []string{"plain", "masked"} {
+	// Both get about 2,000 updates: a masked round takes the seven or so devices that are not resting.
+	for updates, rounds := range map[string]int{"plain": 100, "masked": 290} {
 		t.Run(updates, func(t *testing.T) {
 			withNextItemFleet(t, func(f *deviceFleet, all, _ *datasets.Histories) {
 				for _, p := range f.phones { // a recount would need gigabytes
 					p.deps.Observe.Holding, p.deps.Observe.Receipt = nil, nil
 				}
-				rate := lastItemHitRate(f.trainOnRetail("rounds: 100\nprivacy: {updates: "+updates+"}"), all)
+				keys := fmt.Sprintf("rounds: %d\nprivacy: {updates: %s}", rounds, updates)
+				rate := lastItemHitRate(f.trainOnRetail(keys), all)
 				t.Logf("HR@10 is %.4f", rate)
 				if rate < .19 {
 					t.Error("expected at least 0.19")
