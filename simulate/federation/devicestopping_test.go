@@ -14,15 +14,15 @@ import (
 func TestDeviceJobStopsOnlyAfterEnoughRows(t *testing.T) {
 	tier.Long.Require(t)
 	withDevices(t, 3, visits(t), func(f *deviceFleet) {
-		for range 4 {
+		for range 20 {
 			f.install(datasets.Parts{Train: noisyRows(f.rng, 12, false),
-				Validation: noisyRows(f.rng, 120, false), Held: noisyRows(f.rng, 1, false)})
+				Validation: noisyRows(f.rng, 20, false), Held: noisyRows(f.rng, 1, false)})
 		}
 		f.submitFile("visits", plainUpdates+
-			"goal: 3\nrelease: best\nstop_early: {patience: 1, min_gain: 1}")
-		f.visit(f.phones, 2, time.Hour, func() bool { return len(f.job("visits").Rounds) > 5 })
+			"goal: 18\nrelease: best\nstop_early: {patience: 1, min_gain: 1}")
+		f.visit(f.phones, 12, time.Hour, func() bool { return len(f.job("visits").Rounds) > 5 })
 		f.Kill(f.Leader(f.t.Context()))
-		f.visit(f.phones, 2, time.Hour, f.finished("visits"))
+		f.visit(f.phones, 12, time.Hour, f.finished("visits"))
 		j := f.job("visits")
 		if j.BestRound != 3 && j.BestRound != 6 ||
 			!strings.Contains(strings.Join(j.Notes, ""), "stopped after round 7 ") {
