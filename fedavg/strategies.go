@@ -17,7 +17,7 @@ import (
 // uses the strategy's default. Setting a parameter that the strategy does not accept is an error.
 // See docs/reference/strategies.md for the parameters of each strategy.
 type StrategySettings struct {
-	// one of Strategies; default: fedavg
+	// one of Strategies, or external in an experiment; default: fedavg
 	Name string `json:"name,omitempty" yaml:"name"`
 	// server learning rate, above 0
 	ServerRate float64 `json:"server_rate,omitempty" yaml:"server_rate" usual:"set by the strategy"`
@@ -58,6 +58,14 @@ type StrategySettings struct {
 	DistilEpochs int `json:"distil_epochs,omitempty" yaml:"distil_epochs" usual:"set by the strategy"`
 	// for feddf: learning rate of the distillation, above 0
 	DistilRate float64 `json:"distil_rate,omitempty" yaml:"distil_rate" usual:"set by the strategy"`
+
+	// for external: the program that selects nodes and aggregates their updates, and its arguments;
+	// see docs/how-to/strategy.md
+	Command []string `json:"command,omitempty" yaml:"command"`
+	// for external: working directory of the command; default: that of the experiment file
+	Dir string `json:"dir,omitempty" yaml:"dir"`
+	// for external: named strings, numbers and booleans that are passed to the program
+	Settings map[string]any `json:"settings,omitempty" yaml:"settings"`
 }
 
 // paramDefaults maps the parameters of a strategy to their default values.
@@ -113,6 +121,12 @@ var strategies = map[string]struct {
 		}},
 }
 
+// externalStrategy names the strategy whose server side is a user's program. It is not among the
+// built-in strategies: package simulate supplies it, and everything else rejects it.
+const externalStrategy = "external"
+
+var externalParams = []string{"command", "dir", "settings"}
+
 // adaptiveParams returns the default parameters of FedAdam, FedYogi and FedAdagrad. FedAdagrad uses
 // no moving averages, so it passes the constant `optional` as beta2. The result then omits beta1
 // and beta2.
@@ -132,12 +146,16 @@ func (s StrategySettings) fedopt() FedOpt { return FedOpt{s.ServerRate, s.Unifor
 // paramsBelowOne lists the parameters that must be below 1. The others have no upper bound.
 var paramsBelowOne = map[string]bool{"momentum": true, "beta1": true, "beta2": true}
 
-// Strategies returns the sorted names of all strategies.
+// Strategies returns the sorted names of all built-in strategies.
 func Strategies() []string { return slices.Sorted(maps.Keys(strategies)) }
 
 // Strategy validates the settings and returns the strategy that they select.
 func (s StrategySettings) Strategy() (Strategy, error) {
 	name := cmp.Or(s.Name, "fedavg")
+	if name == externalStrategy {
+		return nil, setting.Errorf("strategy.name", " is external, which works only in choir simulate "+
+			"run and sweep: a deployed coordinator never runs a job's code; choose a built-in strategy")
+	}
 	of, ok := strategies[name]
 	if !ok {
 		return nil, setting.Errorf("strategy.name", " %w",
@@ -194,6 +212,9 @@ func checkRange(parameter string, x float64, absent bool) error {
 
 // strategiesWith returns the names of the strategies that accept the given parameter.
 func strategiesWith(parameter string) []string {
+	if slices.Contains(externalParams, parameter) {
+		return []string{externalStrategy}
+	}
 	var names []string
 	for _, name := range Strategies() {
 		if _, ok := strategies[name].takes[parameter]; ok {

@@ -71,6 +71,8 @@ type Local struct {
 	// Config holds the job's local training settings. The strategy may change them before it calls
 	// Train.
 	Config model.TrainConfig
+	// Trained is the result of the latest call to Train.
+	Trained model.Training
 
 	client *Client
 	work   *Work
@@ -82,7 +84,10 @@ type Local struct {
 }
 
 // Train trains l.Params on the node's examples, with the settings in l.Config.
-func (l *Local) Train() (model.Training, error) { return l.train(l.Config) }
+func (l *Local) Train() (_ model.Training, err error) {
+	l.Trained, err = l.train(l.Config)
+	return l.Trained, err
+}
 
 // Loss returns the mean loss of the global model on the node's examples.
 func (l *Local) Loss() (float64, error) { return l.loss() }

@@ -155,8 +155,11 @@ func paths(x *simulate.Experiment) (all []*string) {
 	if len(x.Trainer.Command) > 0 {
 		x.Trainer.Dir = cmp.Or(x.Trainer.Dir, ".")
 	}
+	if len(x.Strategy.Command) > 0 {
+		x.Strategy.Dir = cmp.Or(x.Strategy.Dir, ".")
+	}
 	for _, p := range []*string{&x.Data.Path, &x.Data.Test, &x.Data.Schema, &x.Architecture.Model,
-		&x.Trainer.Dir, &x.Trainer.Socket, &x.Trainer.Files} {
+		&x.Trainer.Dir, &x.Trainer.Socket, &x.Trainer.Files, &x.Strategy.Dir} {
 		if *p != "" {
 			all = append(all, p)
 		}
