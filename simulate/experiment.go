@@ -102,7 +102,11 @@ type EvaluationSettings struct {
 
 // settings returns the parts of the experiment that configure the federated algorithm.
 func (x *Experiment) settings() *fedavg.Settings {
-	return new(job.WithOptimiser(job.FromExperiment(x).Settings))
+	s := job.WithOptimiser(job.FromExperiment(x).Settings)
+	if x.hasExternalStrategy() {
+		s.Strategy = fedavg.StrategySettings{} // buildAlgorithm supplies the strategy
+	}
+	return &s
 }
 
 // maxRounds is the maximum number of rounds in a run. A larger value is probably a typo.

@@ -131,8 +131,7 @@ func (t *trial) setUpTrainers() error {
 		// algorithm is built.
 		t.trainers.settings, _ = json.Marshal(t.exp.Settings)
 	}
-	// The pool already uses all cores, so limit each process to one thread.
-	cfg.Env = append([]string{"OMP_NUM_THREADS=1", "OPENBLAS_NUM_THREADS=1"}, cfg.Env...)
+	cfg.Env = append(singleThreaded(), cfg.Env...)
 	for range t.cfg.Workers {
 		p := trainer.New(cfg)
 		p.Nodes, p.Trained = t.names, t.trainers.recordMetrics
@@ -140,6 +139,10 @@ func (t *trial) setUpTrainers() error {
 	}
 	return cfg.Check()
 }
+
+// singleThreaded returns the variables that limit a process to one thread. The workers already use
+// all cores, and results must not depend on their number.
+func singleThreaded() []string { return []string{"OMP_NUM_THREADS=1", "OPENBLAS_NUM_THREADS=1"} }
 
 // program returns a worker's trainer process, or nil for a built-in model.
 func (p *trainerPool) program(worker int) *trainer.Program {
@@ -209,7 +212,9 @@ func (w *worker) update(
 	err = w.trial.withSession(w.program, work.Global, node, work.Round,
 		func(s *trainer.Session) error {
 			s.X, s.Y, s.Source, work.Trainer = work.X, work.Y, work.Source, s
+			w.assignment.configure(s)
 			u, err = w.client.Update(ctx, work)
+			w.assignment.collect(s)
 			state = s.Personal
 			return err
 		})

@@ -203,26 +203,38 @@ func (c *cohortSampler) round(number int) *participation {
 		c.last = participation{}
 	}
 	for c.last.number < number {
-		c.sampleNext()
+		_, drawn, goal := c.drawNext()
+		c.planNext(drawn, goal, nil)
 	}
 	return &c.last
 }
 
-// sampleNext samples the next round.
-func (c *cohortSampler) sampleNext() {
-	t := c.trial
-	m := participation{number: c.last.number + 1, begin: c.last.end}
-	names := c.withBudget(c.available(m.begin))
-	goal := min(t.cohortSizeIn(m.number), len(names))
-	seed := t.seed(m.number)
+// drawNext samples the nodes of the next round, and returns how many updates that round wants.
+func (c *cohortSampler) drawNext() (available, drawn []string, goal int) {
+	t, number := c.trial, c.last.number+1
+	names := c.withBudget(c.available(c.last.end))
+	goal = min(t.cohortSizeIn(number), len(names))
+	seed := t.seed(number)
 	want := overSelected(goal, t.exp.Fleet.OverSelection, len(names))
-	drawn := c.selector.cohort(m.number, seed, names, want)
+	drawn = c.selector.cohort(number, seed, names, want)
 	if _, seeded := c.selector.(seedSelector); seeded && t.fixedSets() != nil && want < len(names) {
 		drawn = sampleSets(t.fixedSets(), seed, names, want)
 	}
+	return names, drawn, goal
+}
+
+// planNext decides what happens to the nodes of the next round. Only an external strategy has
+// assignments for them.
+func (c *cohortSampler) planNext(drawn []string, goal int, assignments map[int]*assignment) {
+	t := c.trial
+	m := participation{number: c.last.number + 1, begin: c.last.end}
+	seed := t.seed(m.number)
 	for _, name := range slices.Sorted(slices.Values(drawn)) {
-		m.sampled = append(m.sampled,
-			sampledNode{participant: participant{name: name, node: t.nodeIndex[name]}, sends: true})
+		p := participant{name: name, node: t.nodeIndex[name]}
+		if a := assignments[p.node]; a != nil {
+			p.assignment, p.epochs = a, a.epochs
+		}
+		m.sampled = append(m.sampled, sampledNode{participant: p, sends: true})
 	}
 	c.recordSampled(&m)
 	c.drawFailures(&m, seed, drawn)
@@ -335,7 +347,7 @@ func (c *cohortSampler) drawFailures(m *participation, seed uint64, drawn []stri
 		c.trial.algorithm.Local.Epochs) {
 		d := of(slow.name)
 		if s.Partial {
-			d.epochs = slow.epochs
+			d.epochs = min(slow.epochs, cmp.Or(d.epochs, slow.epochs))
 		} else {
 			d.nodeOutcome, d.sends = outcomeLate, false
 		}

@@ -44,6 +44,7 @@ type Snapshot struct {
 	// nodeStates holds the state that an external trainer keeps for each node. It is nil if the run
 	// has no trainer, and in snapshots from older versions.
 	nodeStates nodeStates
+	strategy   *strategyState // nil unless the strategy is external
 }
 
 // ErrTorn indicates that a snapshot is incomplete or was altered.
@@ -74,6 +75,8 @@ type snapshotHeader struct {
 
 	// StateSizes holds the size in bytes of each node's trainer state, by node index.
 	StateSizes map[int]int `json:"trainer_states,omitzero"`
+	// Strategy describes an external strategy's state, which follows the trainer states.
+	Strategy *strategyState `json:"strategy,omitempty"`
 }
 
 // WriteTo writes the snapshot to w in the format that ReadSnapshot reads.
@@ -96,6 +99,9 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	}
 	var states [][]byte
 	h.StateSizes, states = s.nodeStates.encode()
+	if s.strategy != nil {
+		h.Strategy, states = s.strategy, append(states, s.strategy.program)
+	}
 	head, err := json.Marshal(h)
 	if err != nil {
 		return 0, fmt.Errorf("write snapshot: %w", err)
@@ -156,6 +162,10 @@ func ReadSnapshot(r io.Reader) (*Snapshot, error) {
 
 // snapshot reads the vectors that the header describes.
 func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
+	b, err := h.Strategy.cutFrom(b)
+	if err != nil {
+		return nil, err
+	}
 	b, states, err := splitStates(b, h.StateSizes)
 	if err != nil {
 		return nil, err
@@ -192,7 +202,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	}
 	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 		clientStates: map[int][][]float32{}, steps: h.Steps, diffSizes: h.Differences,
-		nodeStates: states}
+		nodeStates: states, strategy: h.Strategy}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
 		s.clientStates[node] = take(h.Memory)
@@ -280,7 +290,7 @@ func (e *syncEngine) restore(s *Snapshot) error {
 		return errSnapshotMismatch
 	}
 	e.global, e.state, e.clientStates.byNode, e.steps = s.global, s.state, s.clientStates, s.steps
-	e.shadow = s.shadow
+	e.shadow, e.strategy = s.shadow, s.strategy
 	e.trial.trainers.restore(s.nodeStates)
 	return nil
 }
@@ -290,7 +300,7 @@ func (e *syncEngine) restore(s *Snapshot) error {
 func (e *syncEngine) saveSnapshot(round int, underWay *asyncState) error {
 	return e.trial.saveSnapshot(&Snapshot{Round: round, global: e.global, state: e.state,
 		clientStates: e.clientStates.byNode, steps: e.steps, async: underWay, shadow: e.shadow,
-		nodeStates: e.trial.trainers.snapshot()})
+		nodeStates: e.trial.trainers.snapshot(), strategy: e.strategy})
 }
 
 // saveSnapshot adds the run's identity and its results so far to a snapshot, and passes the

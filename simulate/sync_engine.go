@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,8 +35,15 @@ func (t *trial) runMath(ctx context.Context) error {
 		}
 		first = s.Round + 1
 	}
+	defer t.strategy.close()
+	if e.global, err = t.strategy.start(ctx, e.global); err != nil {
+		return err
+	}
 	for round := first; round <= t.rounds; round++ {
 		counted, err := e.round(ctx, round)
+		if err == nil {
+			err = e.endStrategyRound(ctx)
+		}
 		if err != nil {
 			return &roundError{round, err}
 		}
@@ -71,6 +79,7 @@ type syncEngine struct {
 	steps        []int32        // step sizes of the next round's adaptive quantisation grid
 	clientStates *clientStates  // the strategy's state on each node
 	caches       []fedavg.Cache // each node's cached results from earlier rounds, by node index
+	strategy     *strategyState // an external strategy's state after the last round
 }
 
 func newSyncEngine(t *trial) (*syncEngine, error) {
@@ -78,11 +87,12 @@ func newSyncEngine(t *trial) (*syncEngine, error) {
 		state: t.algorithm.FirstState(), clientStates: &clientStates{byNode: map[int][][]float32{}},
 		caches: make([]fedavg.Cache, len(t.parts))}
 	for i := range t.cfg.Workers {
-		c, err := fedavg.NewClient(t.algorithm)
-		if err != nil {
+		w := &worker{trial: t, program: t.trainers.program(i)}
+		var err error
+		if w.client, err = fedavg.NewClient(w.algorithm()); err != nil {
 			return nil, err
 		}
-		e.workers = append(e.workers, &worker{trial: t, client: c, program: t.trainers.program(i)})
+		e.workers = append(e.workers, w)
 	}
 	return e, nil
 }
@@ -90,6 +100,9 @@ func newSyncEngine(t *trial) (*syncEngine, error) {
 // round runs one round and returns the number of updates that were aggregated.
 func (e *syncEngine) round(ctx context.Context, number int) (counted int, err error) {
 	t := e.trial
+	if err := t.strategy.selectNodes(ctx, number, e.global); err != nil {
+		return 0, err
+	}
 	plan := t.participation(number)
 	drawn := plan.trainingNodes()
 	if len(drawn) == 0 || plan.err != nil {
@@ -168,7 +181,7 @@ func (m *mathRound) run(
 	c := fedavg.Counted{Sum: sums[0], Fleet: len(t.parts), Seed: m.seed, Round: uint64(m.number)}
 	var err error
 	if m.needsAllUpdates {
-		if c.Sum, err = m.addCollected(t); err != nil {
+		if c.Sum, err = m.addCollected(ctx, t, workers[0]); err != nil {
 			return nil, err
 		}
 	}
@@ -180,6 +193,9 @@ func (m *mathRound) run(
 			return nil, err
 		}
 	}
+	if err := t.strategy.aggregate(ctx, m); err != nil {
+		return nil, err
+	}
 	a := t.algorithm.At(m.steps)
 	// Choose the step sizes of the next round's quantisation grid. Skip this in a masked round,
 	// where the aggregator has already chosen them.
@@ -190,9 +206,14 @@ func (m *mathRound) run(
 }
 
 // addCollected lets the Byzantine nodes forge their updates, and then sums all updates.
-func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
+func (m *mathRound) addCollected(ctx context.Context, t *trial, w *worker) (*fedavg.Sum, error) {
 	if t.attack != nil {
 		if err := t.forge(m.number, m.steps, m.updates); err != nil {
+			return nil, err
+		}
+	}
+	for i, u := range m.updates {
+		if err := t.strategy.add(ctx, m, w, m.sampled[i], u.Update); err != nil {
 			return nil, err
 		}
 	}
@@ -232,6 +253,10 @@ type worker struct {
 	// If features are computed one batch at a time, the training examples come from this source
 	// instead of from x and y.
 	source model.Source
+
+	// With an external strategy: the current node's assignment, and a buffer for its delta.
+	assignment *assignment
+	delta      []float32
 }
 
 // train takes nodes from the round's shared queue and trains them until the queue is empty. It
@@ -248,6 +273,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 			return w.sum
 		}
 		p := m.sampled[i]
+		w.assignment = p.assignment
 		w.loadExamples("train", p.node, w.trial.parts[p.node])
 		u, state, err := w.update(ctx, p.node, fedavg.Work{
 			Global: m.start, Shared: m.shared, Memory: m.clientStates.get(p.node), X: w.x, Y: w.y,
@@ -260,7 +286,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		}
 		if err == nil && !m.needsAllUpdates {
 			w.trial.sent.Add(int64(u.Bytes()))
-			err = w.sum.AddWithin(u, w.client.Changed())
+			err = cmp.Or(w.sum.AddWithin(u, w.client.Changed()), w.trial.strategy.add(ctx, m, w, p, u))
 		}
 		if err != nil {
 			m.errs[i] = err

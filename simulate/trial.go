@@ -45,9 +45,10 @@ type trial struct {
 	algorithm  *fedavg.Algorithm
 	privacy    privacyMechanism
 	aggregator aggregator
-	trainers   *trainerPool  // nil unless the model is external
-	attack     attack.Attack // nil if there are no Byzantine nodes
-	byzantine  []bool        // true for each Byzantine node, by node index
+	trainers   *trainerPool      // nil unless the model is external
+	strategy   *externalStrategy // nil unless the strategy is external
+	attack     attack.Attack     // nil if there are no Byzantine nodes
+	byzantine  []bool            // true for each Byzantine node, by node index
 	// rootData holds the indices of the labelled examples that are reserved for the coordinators.
 	// Some robust aggregation rules train on them to obtain a trusted update.
 	rootData   []int32
@@ -113,7 +114,7 @@ func (t *trial) check() error {
 		return errors.New("resuming with the system fidelity requires RunConfig.Dir, the directory " +
 			"with the run's coordinators and nodes")
 	}
-	return t.exp.check()
+	return cmp.Or(t.exp.check(), t.checkExternalStrategy())
 }
 
 // load reads the data set. It reads nothing if the data is already in memory, or if an external
@@ -189,6 +190,10 @@ func (t *trial) buildAlgorithm() (err error) {
 	}
 	if t.exp.Own.Strategy != nil {
 		t.algorithm.Strategy = t.exp.Own.Strategy
+	}
+	if t.exp.hasExternalStrategy() {
+		t.strategy = newExternalStrategy(t)
+		t.algorithm.Strategy = t.strategy
 	}
 	if t.exp.Own.Rule != nil {
 		t.algorithm.Rule = t.exp.Own.Rule
@@ -283,6 +288,8 @@ type participant struct {
 	node   int
 	epochs int  // number of local epochs; 0 means the configured number
 	lost   bool // true if the node trains, but secure aggregation excludes its update from the sum
+
+	assignment *assignment // nil unless the strategy is external
 }
 
 // participation returns the nodes that are sampled for a round and what happens to them. The result

@@ -23,6 +23,7 @@ import contextlib
 import functools
 import gc
 import hashlib
+import importlib
 import inspect
 import io
 import json
@@ -95,6 +96,15 @@ def serve(model=None, example=None, *, start=None, freeze=True):
     else:
         sys.exit("this trainer is normally started by a choir node; "
                  "to run it manually, pass --save FILE or --socket PATH")
+
+
+def __getattr__(name):
+    """Imports the names for simulations on first use, because this file also works alone."""
+    module = {"serve_strategy": "_strategy", "Server": "_strategy", "Update": "_strategy"}.get(name)
+    if module is None:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    _need_wheel(f"choir.{name}")
+    return getattr(importlib.import_module(f".{module}", __package__), name)
 
 
 class Task:
@@ -1083,7 +1093,10 @@ class _Wire:
         if not line:
             sys.exit()
         head = json.loads(line)
-        return head, bytearray(self._file.read(head["bytes"]))
+        body = bytearray(head["bytes"])
+        if self._file.readinto(body) < len(body):
+            sys.exit()
+        return head, body
 
 
 def _listen(path, adapter):

@@ -1,9 +1,14 @@
 """The types of __init__.py, which is also the single file examples/trainer/choir.py."""
 
+import socket
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
 from typing_extensions import TypeAlias
+
+from ._strategy import Server as Server
+from ._strategy import Update as Update
+from ._strategy import serve_strategy as serve_strategy
 
 _Settings: TypeAlias = dict[str, Any]  # strings, numbers and booleans
 _Train = TypeVar("_Train", bound=Callable[[Any, Any, Task], object])
@@ -55,7 +60,19 @@ _Measured: TypeAlias = tuple[int, int | None, float]
 _given: dict[str, Callable[..., Any]]
 _NO_START: str
 
+class _Wire:
+    def __init__(self, connection: socket.socket) -> None: ...
+    def send(self, head: Mapping[str, object], body: bytes = b"") -> None: ...
+    def receive(self) -> tuple[dict[str, Any], bytearray]: ...
+
+def _end_with(connection: socket.socket) -> None: ...
+def _hello(request: Mapping[str, Any]) -> dict[str, Any]: ...
+
 class _File:
+    heads: dict[str, Any]
+    trained: list[str]
+    @staticmethod
+    def open(path: str) -> _File: ...
     def numpy(self, name: str) -> Any: ...
     def check(self, tensors: _Arrays) -> None: ...
 

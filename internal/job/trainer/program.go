@@ -185,6 +185,8 @@ type Error struct {
 	Caller
 	Err   error
 	Lines []string // the trainer's last lines of output
+
+	role string // what the program does, if it is not a trainer
 }
 
 func (e *Error) Unwrap() error { return e.Err }
@@ -196,7 +198,7 @@ func (e *Error) LastLines() []string {
 }
 
 func (e *Error) Error() string {
-	text := "trainer"
+	text := cmp.Or(e.role, "trainer")
 	if e.Node != "" {
 		text += " of node " + e.Node
 	}
@@ -252,7 +254,7 @@ func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) er
 	if end := failed.stop(); end != "" && errors.Is(err, errExited) {
 		err = fmt.Errorf("%w: %s", err, end)
 	}
-	return &Error{who, err, failed.output.lines()}
+	return &Error{Caller: who, Err: err, Lines: failed.output.lines()}
 }
 
 // ErrNotStarted means that a request did not reach the trainer.

@@ -31,6 +31,7 @@ type Session struct {
 	Settings json.RawMessage         // the job's trainer settings; may be nil
 	Reports  bool                    // whether to collect the trainer's custom metrics
 	Trained  []trainermetrics.Metric // metrics from the last call to Train
+	Reported map[string]any          // the same metrics as the trainer sent them
 
 	program *Program
 	caller  Caller
@@ -245,6 +246,7 @@ func (s *Session) Train(
 			return err
 		}
 		s.Personal, s.Trained = r.body, s.metricsOf(r, trainermetrics.TrainingPrefix, examples)
+		s.Reported, _ = r.Metrics.(map[string]any)
 		if s.program.Trained != nil {
 			s.program.Trained(s.caller, s.Trained)
 		}

@@ -51,6 +51,8 @@ type request struct {
 	Mu     float64 `json:"mu,omitempty"`
 	Shift  string  `json:"shift,omitempty"`
 
+	Args any `json:"args,omitempty"` // arguments of a request to a strategy
+
 	Bytes         int `json:"bytes"`
 	body          []byte
 	maxReplyBytes int // maximum size of the reply's body

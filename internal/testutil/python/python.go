@@ -74,19 +74,29 @@ func Packaged(
 	t testing.TB, dir, needs, script string, args ...string,
 ) (command []string, start string) {
 	t.Helper()
-	files := map[string]string{"train.py": script}
+	return savedModel(t, dir, needs, withPackage(t, "train.py", script), args...)
+}
+
+// Strategy writes the script to dir as strategy.py, next to the Python package, and returns the
+// command that runs it.
+func Strategy(t testing.TB, dir, needs, script string) []string {
+	t.Helper()
+	writeFiles(t, dir, withPackage(t, "strategy.py", script))
+	return []string{With(t, needs), filepath.Join(dir, "strategy.py")}
+}
+
+func withPackage(t testing.TB, name, script string) map[string]string {
+	t.Helper()
+	files := map[string]string{name: script}
 	modules, _ := filepath.Glob(filepath.Join(repoRoot(t), "python", "choir", "*.py"))
 	for _, path := range modules {
 		files[filepath.Join("choir", filepath.Base(path))] = read(t, path)
 	}
-	return savedModel(t, dir, needs, files, args...)
+	return files
 }
 
-func savedModel(
-	t testing.TB, dir, needs string, files map[string]string, args ...string,
-) (command []string, start string) {
+func writeFiles(t testing.TB, dir string, files map[string]string) {
 	t.Helper()
-	command = []string{With(t, needs), filepath.Join(dir, "train.py")}
 	for name, text := range files {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755),
@@ -94,6 +104,14 @@ func savedModel(
 			t.Fatal(err)
 		}
 	}
+}
+
+func savedModel(
+	t testing.TB, dir, needs string, files map[string]string, args ...string,
+) (command []string, start string) {
+	t.Helper()
+	command = []string{With(t, needs), filepath.Join(dir, "train.py")}
+	writeFiles(t, dir, files)
 	start = filepath.Join(dir, "start.safetensors")
 	save := exec.Command(command[0], append([]string{command[1], "--save", start}, args...)...)
 	if out, err := save.CombinedOutput(); err != nil {

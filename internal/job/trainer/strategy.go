@@ -1,0 +1,153 @@
+package trainer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+
+	"choir.example/internal/encoding/raw"
+	"choir.example/model"
+)
+
+// Strategy talks to a program that selects the clients of a simulation and aggregates their
+// updates. docs/how-to/strategy.md describes the requests. Models and deltas are flat vectors of
+// the parameters that clients train. Its methods are safe for concurrent use.
+type Strategy struct{ *Program }
+
+// Tensor describes the next part of a flat vector.
+type Tensor struct {
+	Name  string `json:"name"`
+	Shape []int  `json:"shape"`
+}
+
+// Setup describes a run to a strategy.
+type Setup struct {
+	Settings map[string]any `json:"settings,omitempty"`
+	Examples []int          `json:"examples"` // number of examples, by client
+	Tensors  []Tensor       `json:"tensors"`  // layout of a built-in model
+	External *model.Model   `json:"-"`        // initial model of trainers; replaces Tensors
+}
+
+// Candidates are the clients that a strategy can select for a round.
+type Candidates struct {
+	Available []int `json:"available"`
+	Sampled   []int `json:"sampled"` // the default selection
+}
+
+// Selected is a client that a strategy selected. Its settings stay encoded, so that a trainer can
+// tell 1.0 from 1.
+type Selected struct {
+	Client   int                        `json:"client"`
+	Settings map[string]json.RawMessage `json:"settings"`
+}
+
+// Contribution describes one client's update.
+type Contribution struct {
+	Client  int            `json:"client"`
+	Weight  int64          `json:"weight"`
+	Metrics map[string]any `json:"metrics"`
+}
+
+// Report holds a strategy's metrics and warnings for one round.
+type Report struct {
+	Metrics  map[string]float64 `json:"metrics"`
+	Warnings []string           `json:"warnings"`
+}
+
+// SetUp starts the program. It must precede all other requests.
+func (s Strategy) SetUp(ctx context.Context, setup Setup) error {
+	q := &request{Do: "setup", Args: setup}
+	if setup.External != nil {
+		f, _, err := s.write(setup.External)
+		if err != nil {
+			return err
+		}
+		defer remove(f)
+		q.Model = f.Name()
+	}
+	return s.call(ctx, q, nil)
+}
+
+// Start begins a new run, and overwrites params with the strategy's initial model.
+func (s Strategy) Start(ctx context.Context, seed uint64, params []float32) error {
+	q := &request{Do: "start", Seed: uint32(seed), body: raw.Bytes(params)}
+	return s.call(ctx, q, intoModel(params))
+}
+
+// Restore resumes a run from the result of Save.
+func (s Strategy) Restore(ctx context.Context, state []byte) error {
+	return s.call(ctx, &request{Do: "restore", body: state}, nil)
+}
+
+// Save returns the state that the strategy keeps between rounds.
+func (s Strategy) Save(ctx context.Context) (state []byte, err error) {
+	err = s.call(ctx, &request{Do: "save"}, func(body []byte) error {
+		state = body
+		return nil
+	})
+	return state, err
+}
+
+// Select begins a round with the given model, and returns the round's clients.
+func (s Strategy) Select(
+	ctx context.Context, round, seed uint64, params []float32, from Candidates,
+) (selected []Selected, err error) {
+	q := &request{Do: "select", Caller: Caller{Round: round}, Seed: uint32(seed), Args: from,
+		body: raw.Bytes(params)}
+	err = s.call(ctx, q, intoJSON(&selected))
+	return selected, err
+}
+
+// Add sends one update of the current round. The order of the calls does not matter.
+func (s Strategy) Add(ctx context.Context, c Contribution, delta []float32) error {
+	return s.call(ctx, &request{Do: "add", Args: c, body: raw.Bytes(delta)}, nil)
+}
+
+// Aggregate writes the round's resulting model to next.
+func (s Strategy) Aggregate(ctx context.Context, next []float32) error {
+	return s.call(ctx, &request{Do: "aggregate"}, intoModel(next))
+}
+
+// Report ends a round.
+func (s Strategy) Report(ctx context.Context) (r Report, err error) {
+	err = s.call(ctx, &request{Do: "report"}, intoJSON(&r))
+	return r, err
+}
+
+// call sends a request, and passes the reply's body to decode, which may be nil.
+func (s Strategy) call(ctx context.Context, q *request, decode func([]byte) error) error {
+	q.maxReplyBytes = math.MaxInt32
+	err := s.do(ctx, Caller{}, func(c *process) error {
+		r, err := c.roundTrip(ctx, q, nil)
+		if err != nil || decode == nil {
+			return err
+		}
+		return decode(r.body)
+	})
+	var failure *Error
+	if errors.As(err, &failure) {
+		failure.role = "strategy"
+	}
+	return err
+}
+
+func intoJSON(v any) func([]byte) error {
+	return func(body []byte) error { return json.Unmarshal(body, v) }
+}
+
+// intoModel does not report NaN as model.ErrDiverged, because a diverged run cannot be resumed.
+func intoModel(params []float32) func([]byte) error {
+	return func(body []byte) error {
+		if len(body) != 4*len(params) {
+			return fmt.Errorf("the process returned %d bytes; expected %d float32 parameters",
+				len(body), len(params))
+		}
+		copy(raw.Bytes(params), body)
+		if !model.Finite(params) {
+			return errors.New("the process returned a model that contains NaN or infinity")
+		}
+		return nil
+	}
+}

@@ -1,0 +1,111 @@
+package simulate
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/trainer"
+)
+
+// assignment holds an external strategy's settings for one node in one round, and receives that
+// node's metrics. Only the worker that trains the node modifies it.
+type assignment struct {
+	rate, mu      float64 // 0 keeps the experiment's setting
+	epochs, steps int     // 0 keeps the experiment's setting
+	forTrainer    []byte  // the experiment's trainer settings with the strategy's added, as JSON
+	metrics       map[string]any
+}
+
+// maxAssignedWork limits the epochs or steps of an assignment. A larger number is probably a bug.
+const maxAssignedWork = 1_000_000
+
+// newAssignment validates the settings that a strategy sends to a node.
+func (t *trial) newAssignment(settings map[string]json.RawMessage) (_ *assignment, err error) {
+	a, merged := &assignment{metrics: map[string]any{}}, map[string]any{}
+	maps.Copy(merged, t.exp.Settings)
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		merged[key] = settings[key]
+		var v float64
+		isNumber := json.Unmarshal(settings[key], &v) == nil
+		valid := v >= 1 && v <= maxAssignedWork && v == math.Floor(v)
+		expected := fmt.Sprint("an integer from 1 to ", maxAssignedWork)
+		switch key {
+		case "epochs":
+			a.epochs = int(v)
+		case "steps":
+			a.steps = int(v)
+		case "learning_rate":
+			a.rate, valid, expected = v, v > 0, "a number above 0"
+		case "mu":
+			a.mu, valid, expected = v, v >= 0, "a number of at least 0"
+		default:
+			if t.trainers != nil {
+				continue
+			}
+			return nil, fmt.Errorf("built-in models have no setting %.40q; expected learning_rate, "+
+				"epochs, steps or mu", key)
+		}
+		if !isNumber || !valid {
+			return nil, fmt.Errorf("%s is %.40s; expected %s", key, settings[key], expected)
+		}
+	}
+	if a.epochs > 0 && a.steps > 0 {
+		return nil, fmt.Errorf("epochs is %d and steps is %d; set only one of them", a.epochs, a.steps)
+	}
+	a.forTrainer, err = json.Marshal(merged)
+	return a, err
+}
+
+// configure passes the settings to a trainer. A nil assignment changes nothing.
+func (a *assignment) configure(s *trainer.Session) {
+	if a != nil {
+		s.Settings = a.forTrainer
+	}
+}
+
+// collect records a trainer's metrics. A nil assignment ignores them.
+func (a *assignment) collect(s *trainer.Session) {
+	if a != nil {
+		maps.Copy(a.metrics, s.Reported)
+	}
+}
+
+// assignedTraining is the strategy of one worker's client. It trains with the worker's current
+// assignment.
+type assignedTraining struct {
+	fedavg.Strategy
+	worker *worker
+}
+
+// Local implements fedavg.Strategy.
+func (s assignedTraining) Local(l *fedavg.Local) error {
+	a := s.worker.assignment
+	l.Config.Rate = cmp.Or(a.rate, l.Config.Rate)
+	train := fedavg.FedAvg{}.Local
+	if a.mu > 0 {
+		train = fedavg.FedProx{Mu: a.mu}.Local
+	}
+	if err := train(l); err != nil {
+		return err
+	}
+	a.metrics["steps"] = l.Trained.Steps
+	if s.worker.program == nil {
+		a.metrics["loss"] = l.Trained.Loss
+	}
+	return nil
+}
+
+// algorithm returns the algorithm for the worker's client.
+func (w *worker) algorithm() *fedavg.Algorithm {
+	if w.trial.strategy == nil {
+		return w.trial.algorithm
+	}
+	a := *w.trial.algorithm
+	a.Strategy = assignedTraining{a.Strategy, w}
+	return &a
+}
