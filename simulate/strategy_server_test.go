@@ -42,7 +42,7 @@ func checkSameRounds(t *testing.T, external, builtin Experiment) {
 func TestPythonFedAvgEqualsBuiltIn(t *testing.T) {
 	tier.Python.Require(t)
 	_, trainer := logisticPair(t)
-	recommender := smallShop(t, model.RecommendBlend)
+	recommender := smallShop(t, model.RecommendBoth)
 	recommender.Rounds = 3
 	for name, x := range map[string]Experiment{
 		"plain": small(), "unequal sizes": skewed(), "trainer": trainer, "codec": shadowed(),
