@@ -52,7 +52,7 @@ func TestPythonFedAvgEqualsBuiltIn(t *testing.T) {
 			Speed: SpeedSettings{Examples: 10, Spread: 1}}),
 	} {
 		t.Run(name, func(t *testing.T) {
-			x.Strategy = fedavg.StrategySettings{Name: "fedavg"}
+			x.Strategy, x.Own.Strategy = fedavg.StrategySettings{Name: "fedavg"}, nil
 			checkSameRounds(t, withPythonStrategy(t, x, "choir.serve_strategy(fedavg)"), x)
 		})
 	}
@@ -154,10 +154,10 @@ choir.serve_strategy(faulty(aggregate), select=faulty(select))`)
 		"aggregate: 1 / 0":                                     `strategy.py", line`,
 		"aggregate: os._exit(3)":                               "strategy: the process exited: exit status 3",
 		"aggregate: None":                                      "returned NoneType",
-		"aggregate: {}":                                        "no tensor dense1.weight",
+		"aggregate: {}":                                        "no tensor layers.0.weight",
 		"aggregate: {**model, 'extra': 1}":                     "tensor 'extra'",
-		"aggregate: {**model, 'dense1.bias': [0]}":             "dense1.bias with shape (1,); expected (16,)",
-		"aggregate: {k: v * np.nan for k, v in model.items()}": "NaN or infinity in tensor dense1.weight",
+		"aggregate: {**model, 'layers.0.bias': [0]}":           "layers.0.bias with shape (1,); expected (16,)",
+		"aggregate: {k: v * np.nan for k, v in model.items()}": "NaN or infinity in tensor layers.0.weight",
 		"aggregate: server.state.update(f=lambda: 0) or model": "can be pickled",
 		"select: [8]":                                          "client 8, which is not in server.available",
 		"select: [1, 1]":                                       "client 1 twice",
@@ -192,10 +192,10 @@ func TestExternalStrategyRejectsSettings(t *testing.T) {
 		"under strategy.settings":  func(x *Experiment, _ *RunConfig) { x.Strategy.Mu = 1 },
 		"applies only to external": func(x *Experiment, _ *RunConfig) { x.Strategy.Name = "fedavg" },
 		"never runs a job's code":  func(_ *Experiment, c *RunConfig) { c.Fidelity = System },
-		"robust.rule":              func(x *Experiment, _ *RunConfig) { x.Robust.Rule = "median" },
+		"robust: rule cannot":      func(x *Experiment, _ *RunConfig) { x.Robust.Rule = "median" },
 		"needs each update":        func(x *Experiment, _ *RunConfig) { x.Privacy.Updates = "masked" },
 		"differential privacy":     func(x *Experiment, _ *RunConfig) { x.Privacy.Protect = "node" },
-		"strategy.settings": func(x *Experiment, _ *RunConfig) {
+		"unsupported value": func(x *Experiment, _ *RunConfig) {
 			x.Strategy.Settings = map[string]any{"a": math.NaN()}
 		},
 	} {
