@@ -3,6 +3,7 @@ package simulate
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -134,6 +135,7 @@ func (t *trial) setUpTrainers() error {
 	cfg.Env = append(singleThreaded(), cfg.Env...)
 	for range t.cfg.Workers {
 		p := trainer.New(cfg)
+		p.Output = t.output(fmt.Sprint("trainer-", len(t.trainers.programs)))
 		p.Nodes, p.Trained = t.names, t.trainers.recordMetrics
 		t.trainers.programs = append(t.trainers.programs, p)
 	}

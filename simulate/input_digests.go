@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/filedigest"
@@ -34,7 +35,7 @@ func Inputs(x Experiment, cfg RunConfig) (map[string]string, error) {
 	return digests, nil
 }
 
-// inputDigests returns the digests of the run's data, initial model and trainer. It returns nil if
+// inputDigests returns the digests of the run's data, initial model and code. It returns nil if
 // the run has no such inputs.
 func (t *trial) inputDigests() (_ map[string]string, err error) {
 	digests := map[string]string{}
@@ -56,6 +57,10 @@ func (t *trial) inputDigests() (_ map[string]string, err error) {
 	trainer := t.exp.Trainer
 	if err := filedigest.Trainer(trainer.Command, trainer.Dir, trainer.Env, digests); err != nil {
 		return nil, setting.In("trainer.command", err)
+	}
+	strategy := t.exp.Strategy
+	if err := filedigest.Strategy(strategy.Command, strategy.Dir, digests); err != nil {
+		return nil, setting.In("strategy.command", err)
 	}
 	if len(digests) == 0 {
 		return nil, nil
@@ -101,7 +106,18 @@ func (t *trial) recordInputs() error {
 	if earlier == nil {
 		return nil
 	}
-	return filedigest.Compare(t.exp, earlier, now)
+	err = filedigest.Compare(t.exp, earlier, now)
+	changed, ok := errors.AsType[*filedigest.Changed](err)
+	if !ok || !changed.OnlyCode || !t.cfg.AllowChangedCode {
+		return err
+	}
+	t.result.Inputs = now
+	if s := t.cfg.Start; s != nil {
+		t.result.Notes = slices.Clone(s.Result.Notes)
+	}
+	t.result.Notes = append(t.result.Notes, fmt.Sprintf("the code changed after round %d: %s",
+		t.resumedRound(), strings.Join(changed.Inputs, ", ")))
+	return nil
 }
 
 // readInputs reads the input digests that were recorded when the federation was created. It returns

@@ -17,9 +17,9 @@ var reasonOverflow = "void: " + secagg.ErrWrapped.Error()
 // stageStates returns the store in which nodes save their strategy state during a round, and a
 // function that makes the saved state permanent. The store is normally the engine's permanent one.
 // If a masked sum could overflow and make the round void, the store is temporary, so that the
-// round's state can be discarded.
+// round's state can be discarded. It is also temporary if a snapshot shares the permanent state.
 func (e *syncEngine) stageStates() (kept *clientStates, commit func()) {
-	if len(e.steps) == 0 || !e.trial.masks().On {
+	if (len(e.steps) == 0 || !e.trial.masks().On) && !e.trial.holdsSnapshots() {
 		return e.clientStates, func() {}
 	}
 	kept = &clientStates{byNode: map[int][][]float32{}}

@@ -20,6 +20,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"runtime/debug"
@@ -78,6 +79,19 @@ type RunConfig struct {
 	// snapshot is valid only during the call. With the System fidelity, the callback is called only
 	// if Dir is set.
 	Keep func(*Snapshot) error
+	// KeepLast is an optional callback that receives the snapshot from which a run with more rounds
+	// can continue. If a run with a trainer or an external strategy fails, it receives the snapshot
+	// of the last finished round instead. It is called at most once, and only with Keep and the Math
+	// fidelity. The snapshot is valid only during the call.
+	KeepLast func(*Snapshot) error
+	// AllowChangedCode lets a run resume although the code of its trainer or strategy has changed.
+	// Result.Notes then records the change.
+	AllowChangedCode bool
+
+	// Output returns the writer for the standard output and standard error of an external process,
+	// such as "trainer-0" or "strategy". It is called on Run's goroutine, but different writers are
+	// used concurrently. If Output is nil, the output is discarded.
+	Output func(name string) io.Writer
 }
 
 // Point is the state of a run after a round. Accuracy and Loss are NaN if the round was not
@@ -103,7 +117,11 @@ type Point struct {
 // Check returns the error that Run would return before the first round. It reads the data with
 // cfg's loader.
 func Check(x Experiment, cfg RunConfig) error {
-	if _, err := newTrial(x, cfg); err != nil {
+	t, err := newTrial(x, cfg)
+	if err == nil {
+		err = t.checkStart()
+	}
+	if err != nil {
 		return fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
 	return nil
@@ -127,14 +145,16 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	if t.result.Fidelity == System {
 		rounds = t.runSystem
 	}
-	err = rounds(ctx)
+	err = t.keepAfterFailure(rounds(ctx))
 	t.result.Version = moduleVersion(debug.ReadBuildInfo())
 	if err != nil {
 		t.result.recordDivergence(err)
 		return t.timedResult(), fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
 	r := t.timedResult()
-	t.trainers.addMetricsTo(r)
+	if t.resumedRound() < t.rounds {
+		t.trainers.addMetricsTo(r)
+	}
 	if !x.usesTrainerData() {
 		r.Figures, err = t.finalMetrics(ctx)
 		r.Chance = t.atChanceLevel(r.Figures)

@@ -45,7 +45,7 @@ const (
 func Founded(dir string) bool { return federation.Exists(filepath.Join(dir, federationDir)) }
 
 // openRunDir opens the run's directory, or creates a temporary one.
-func (t *trial) openRunDir() (*runDir, error) {
+func (t *trial) openRunDir() (_ *runDir, err error) {
 	if t.cfg.Dir == "" {
 		dir, err := os.MkdirTemp("", "choir-simulate-")
 		if err != nil {
@@ -53,7 +53,14 @@ func (t *trial) openRunDir() (*runDir, error) {
 		}
 		return &runDir{federation: dir, close: func() error { return os.RemoveAll(dir) }}, nil
 	}
-	identity, err := t.identity()
+	// A federation keeps the identity that it was created with, even if the code has changed.
+	inputs := t.result.Inputs
+	if inputs != nil && Founded(t.cfg.Dir) {
+		if inputs, err = readInputs(filepath.Join(t.cfg.Dir, testbedDir)); err != nil {
+			return nil, err
+		}
+	}
+	identity, err := t.identityWith(t.exp.Rounds, inputs)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,8 @@ import (
 // Snapshot is the state of a run after one of its rounds. To resume the run, pass the snapshot as
 // RunConfig.Start. The resumed run ends with the same model as an uninterrupted run, provided that
 // the custom components (Experiment.Own) are unchanged. A snapshot is rejected if the input files
-// no longer match Result.Inputs.
+// no longer match Result.Inputs. With the Math fidelity, the resumed experiment may have another
+// number of rounds, unless its noise depends on that number.
 //
 // If the run uses real coordinators and nodes (fidelity: system), a snapshot contains only the
 // result. The coordinators and nodes store the remaining state in RunConfig.Dir.
@@ -28,6 +29,7 @@ type Snapshot struct {
 	Result Result // result of the rounds so far
 
 	identity string    // hash of the experiment and its seed
+	planned  *int      // Experiment.Rounds; nil in snapshots from older versions
 	global   []float32 // parameters of the global model at the end of the round
 	// state that the strategy keeps on the coordinators between rounds
 	state [][]float32
@@ -58,6 +60,7 @@ const snapshotMagic = "choir snapshot 1\n"
 type snapshotHeader struct {
 	Round      int    `json:"round"`
 	Identity   string `json:"identity"`
+	Planned    *int   `json:"planned_rounds,omitempty"`
 	Result     Result `json:"result"`
 	Parameters int    `json:"parameters"` // length of each vector in the snapshot
 	State      int    `json:"state"`      // number of server state vectors
@@ -84,7 +87,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	h := snapshotHeader{
 		Round: s.Round, Identity: s.identity, Result: s.Result, Parameters: len(s.global),
 		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.clientStates)), Async: s.async,
-		Compared: s.bestRound, Steps: s.steps, Differences: s.diffSizes,
+		Compared: s.bestRound, Steps: s.steps, Differences: s.diffSizes, Planned: s.planned,
 	}
 	vectors := append([][]float32{s.global}, s.state...)
 	for _, node := range h.Nodes {
@@ -202,7 +205,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	}
 	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 		clientStates: map[int][][]float32{}, steps: h.Steps, diffSizes: h.Differences,
-		nodeStates: states, strategy: h.Strategy}
+		nodeStates: states, strategy: h.Strategy, planned: h.Planned}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
 		s.clientStates[node] = take(h.Memory)
@@ -218,14 +221,18 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 
 // identity returns a hash of the experiment and seed, which identifies the run. If an input file
 // has a digest, its path is left out of the hash. recordInputs checks the digests separately.
-func (t *trial) identity() (_ string, err error) {
+func (t *trial) identity() (string, error) { return t.identityWith(t.exp.Rounds, t.result.Inputs) }
+
+// identityWith returns the identity that the run would have with the given rounds and inputs.
+func (t *trial) identityWith(rounds int, inputs map[string]string) (_ string, err error) {
 	x := *t.exp
+	x.Rounds = rounds
 	// Exclude the `personalise` setting from the hash, because it does not affect any training
 	// round.
 	x.Personalise = nil
 	var settings any = &x
-	if t.result.Inputs != nil {
-		if settings, err = filedigest.Settings(&x, t.result.Inputs, filedigest.Unnamed); err != nil {
+	if inputs != nil {
+		if settings, err = filedigest.Settings(&x, inputs, filedigest.Unnamed); err != nil {
 			return "", err
 		}
 	}
@@ -254,25 +261,22 @@ func (t *trial) restore() error {
 	if s == nil {
 		return nil
 	}
-	identity, err := t.identity()
-	switch {
-	case err != nil:
+	if err := t.checkSnapshot(s); err != nil {
 		return err
-	case identity != s.identity:
-		return errors.New("the snapshot belongs to another experiment or seed")
-	case s.Result.Fidelity != t.result.Fidelity:
-		return fmt.Errorf("the snapshot has fidelity %s; expected %s",
-			s.Result.Fidelity, t.result.Fidelity)
-	case s.Round < 1 || s.Round > t.rounds || (s.bestRound == nil) != (t.validator == nil):
-		return errSnapshotMismatch
 	}
 	if s.bestRound != nil {
 		t.validator.bestRoundState = *s.bestRound
 	}
 	t.diffSizes = maps.Clone(s.diffSizes)
-	report := t.result.Report
+	now := *t.result
 	*t.result = s.Result
-	t.result.Report = report
+	t.result.Report, t.lastModel = now.Report, s.global
+	if s.Round < t.rounds {
+		t.result.Metrics = nil // they describe the last round of a shorter run
+	}
+	if !maps.Equal(now.Inputs, s.Result.Inputs) { // recordInputs has accepted changed code
+		t.result.Inputs, t.result.Notes = now.Inputs, now.Notes
+	}
 	return nil
 }
 
@@ -304,20 +308,26 @@ func (e *syncEngine) saveSnapshot(round int, underWay *asyncState) error {
 }
 
 // saveSnapshot adds the run's identity and its results so far to a snapshot, and passes the
-// snapshot to RunConfig.Keep. It does nothing after the last round.
+// snapshot to RunConfig.Keep and RunConfig.KeepLast, if they are due.
 func (t *trial) saveSnapshot(s *Snapshot) (err error) {
-	if t.cfg.Keep == nil || s.Round == t.rounds {
+	if t.cfg.Keep == nil || s.Round == t.rounds && !t.endsWith(s) {
 		return nil
 	}
 	if s.identity, err = t.identity(); err != nil {
 		return err
 	}
-	s.diffSizes = t.diffSizes
+	s.diffSizes, s.planned = t.diffSizes, new(t.exp.Rounds)
 	s.Result = *t.timedResult()
 	if t.validator != nil {
 		s.bestRound = new(t.validator.bestRoundState)
 	}
-	if err := t.cfg.Keep(s); err != nil {
+	if s.Round < t.rounds {
+		err = t.cfg.Keep(s)
+	}
+	if err == nil {
+		err = t.keepLast(s)
+	}
+	if err != nil {
 		return fmt.Errorf("save snapshot of round %d: %w", s.Round, err)
 	}
 	return nil

@@ -27,7 +27,9 @@ type externalStrategy struct {
 func newExternalStrategy(t *trial) *externalStrategy {
 	s := t.exp.Strategy
 	cfg := trainer.Config{Command: s.Command, Dir: s.Dir, Env: singleThreaded()}
-	return &externalStrategy{trial: t, program: trainer.Strategy{Program: trainer.New(cfg)}}
+	p := trainer.New(cfg)
+	p.Output = t.output("strategy")
+	return &externalStrategy{trial: t, program: trainer.Strategy{Program: p}}
 }
 
 // setUp starts the program and describes the run to it.

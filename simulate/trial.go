@@ -69,6 +69,8 @@ type trial struct {
 
 	diffSizes diffSizes
 
+	heldSnapshot *Snapshot // state after the last finished round; see holdsSnapshots
+
 	// The defaults of a device job's goal and minimum_validation_rows; 0 for other jobs.
 	jobGoal, minValidationRows int
 

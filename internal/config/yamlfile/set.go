@@ -12,19 +12,27 @@ import (
 )
 
 // Set applies an assignment PATH=VALUE to a struct. PATH is the dotted name of a setting, with
-// zero-based indexes for list items. VALUE is YAML, and null resets the field to its zero value.
-// `from` is the name of the flag that supplied the assignment, for use in error messages.
+// zero-based indexes for list items. VALUE is YAML, and null resets a field to its zero value or
+// removes a key from a map. `from` is the name of the flag that supplied the assignment, for use in
+// error messages.
 func Set(from, assignment string, into any) error {
 	path, text, ok := strings.Cut(assignment, "=")
 	if path = strings.TrimSpace(path); !ok || path == "" {
 		return usererr.Usage(fmt.Sprintf("%s %.60q: expected path=value", from, assignment),
 			"for example, local.learning_rate=0.05")
 	}
-	v, zeroDefault, err := valueAt(reflect.ValueOf(into).Elem(), path)
-	if err != nil {
-		return usererr.Usage(from+" "+err.Text, err.Hint)
-	}
-	if strings.TrimSpace(text) == "null" {
+	return change{from, path, text}.apply(reflect.ValueOf(into).Elem(), strings.Split(path, "."), "")
+}
+
+// change is a parsed assignment. `from` is the flag that supplied it.
+type change struct{ from, path, text string }
+
+func (c change) isNull() bool { return strings.TrimSpace(c.text) == "null" }
+
+// decode stores the assignment's value in v. For zeroDefault, see Field.ZeroDefault.
+func (c change) decode(v reflect.Value, zeroDefault string) error {
+	from, path, text := c.from, c.path, c.text
+	if c.isNull() {
 		v.SetZero()
 		return nil
 	}
@@ -71,35 +79,57 @@ func CheckZeros(from, assignment string, of any) error {
 	return nil
 }
 
-// valueAt returns the value with the given dotted name. It also returns the default that is used if
-// the value is zero (see Field.ZeroDefault).
-func valueAt(
-	v reflect.Value, path string,
-) (_ reflect.Value, zeroDefault string, _ *usererr.UsageError) {
-	at := ""
-	for key := range strings.SplitSeq(path, ".") {
-		switch v.Kind() {
-		case reflect.Struct:
-			f := find(Fields(v), key)
-			if f == nil {
-				return v, "", usererr.Usage(fmt.Sprintf("%s: %v", path, &UnknownKey{key, at}),
-					suggestKey(key, Fields(v)))
-			}
-			v, zeroDefault = f.Value, f.ZeroDefault
-		case reflect.Slice:
-			i, err := strconv.Atoi(key)
-			if err != nil || i < 0 || i >= v.Len() {
-				return v, "", usererr.Usage(fmt.Sprintf("%s: %s has %d items; expected the index of an item, "+
-					"starting at 0",
-					path, at, v.Len()), "")
-			}
-			v, zeroDefault = v.Index(i), ""
-		default:
-			return v, "", usererr.Usage(fmt.Sprintf("%s: %s is not a section, so it has no key %q",
-				path, at, key),
-				"")
-		}
-		at = joinKeys(at, key)
+// apply follows the remaining keys of the path from v, and changes the value that they lead to.
+func (c change) apply(v reflect.Value, keys []string, zeroDefault string) error {
+	if len(keys) == 0 {
+		return c.decode(v, zeroDefault)
 	}
-	return v, zeroDefault, nil
+	key, prefix := keys[0], c.from+" "+c.path
+	at := strings.TrimSuffix(strings.TrimSuffix(c.path, strings.Join(keys, ".")), ".")
+	switch v.Kind() {
+	case reflect.Struct:
+		f := find(Fields(v), key)
+		if f == nil {
+			return usererr.Usage(fmt.Sprintf("%s: %v", prefix, &UnknownKey{key, at}),
+				suggestKey(key, Fields(v)))
+		}
+		return c.apply(f.Value, keys[1:], f.ZeroDefault)
+	case reflect.Slice:
+		i, err := strconv.Atoi(key)
+		if err != nil || i < 0 || i >= v.Len() {
+			return usererr.Usage(fmt.Sprintf("%s: %s has %d items; expected the index of an item, "+
+				"starting at 0", prefix, at, v.Len()), "")
+		}
+		return c.apply(v.Index(i), keys[1:], "")
+	case reflect.Map:
+		return c.applyInMap(v, keys)
+	}
+	return usererr.Usage(fmt.Sprintf("%s: %s is not a section, so it has no key %q", prefix, at, key),
+		"")
+}
+
+// applyInMap adds, changes or removes one entry of the map v.
+func (c change) applyInMap(v reflect.Value, keys []string) error {
+	item := reflect.New(v.Type().Elem()).Elem()
+	if item.Kind() != reflect.Struct {
+		keys = []string{strings.Join(keys, ".")} // the name of a free-form setting may contain dots
+	}
+	key := reflect.ValueOf(keys[0])
+	if old := v.MapIndex(key); old.IsValid() {
+		item.Set(old)
+	}
+	if err := c.apply(item, keys[1:], ""); err != nil {
+		return err
+	}
+	if v.IsNil() {
+		v.Set(reflect.MakeMap(v.Type()))
+	}
+	if len(keys) == 1 && c.isNull() {
+		item = reflect.Value{} // makes SetMapIndex delete the key
+	}
+	v.SetMapIndex(key, item)
+	if v.Len() == 0 {
+		v.SetZero()
+	}
+	return nil
 }

@@ -31,7 +31,7 @@ const (
 // experiment, such as a text encoder, the callback receives an empty path.
 //
 // The result omits the setting `trainer.files`, which says where a trainer exchanges models. If any
-// digests are given, it also omits `trainer.dir`.
+// digests are given, it also omits `trainer.dir` and `strategy.dir`.
 func Settings(
 	experiment any, digests map[string]string, name func(key, path string) string,
 ) (map[string]string, error) {
@@ -46,18 +46,20 @@ func Settings(
 		return nil, err
 	}
 	unnamed := maps.Clone(digests)
-	trainer, _ := tree["trainer"].(map[string]any)
-	command, _ := trainer["command"].([]any)
-	for i, word := range command {
-		if key := wordKey(i); digests[key] != "" {
-			flag, path := cutFlag(fmt.Sprint(word))
-			command[i] = flag + name(key, path)
-			delete(unnamed, key)
+	for _, section := range []string{"trainer", "strategy"} {
+		program, _ := tree[section].(map[string]any)
+		command, _ := program["command"].([]any)
+		for i, word := range command {
+			if key := fmt.Sprint(section, ".command.", i); digests[key] != "" {
+				flag, path := cutFlag(fmt.Sprint(word))
+				command[i] = flag + name(key, path)
+				delete(unnamed, key)
+			}
 		}
-	}
-	delete(trainer, "files")
-	if len(digests) > 0 {
-		delete(trainer, "dir")
+		delete(program, "files")
+		if len(digests) > 0 {
+			delete(program, "dir")
+		}
 	}
 	values := map[string]string{}
 	flatten("", tree, values)
@@ -105,7 +107,8 @@ func Paths(experiment any, digests map[string]string) map[string]string {
 
 // Changed is the error for inputs that differ from those of an earlier run.
 type Changed struct {
-	Inputs []string // the key and path of each changed input
+	Inputs   []string // the key and path of each changed input
+	OnlyCode bool     // true if all of them are code of the trainer or the strategy
 }
 
 func (c *Changed) Error() string {
@@ -120,17 +123,20 @@ func Compare(experiment any, earlier, now map[string]string) error {
 	maps.Copy(all, now)
 	paths := Paths(experiment, all)
 	var changed []string
+	onlyCode := true
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		switch {
 		case earlier[key] == now[key]:
+			continue
 		case paths[key] == "":
 			changed = append(changed, key)
 		default:
 			changed = append(changed, fmt.Sprintf("%s (%s)", key, paths[key]))
 		}
+		onlyCode = onlyCode && isCode(key, paths[key])
 	}
 	if changed == nil {
 		return nil
 	}
-	return &Changed{changed}
+	return &Changed{changed, onlyCode}
 }

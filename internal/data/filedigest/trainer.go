@@ -56,6 +56,29 @@ func Trainer(command []string, dir string, env []string, digests map[string]stri
 	return nil
 }
 
+// Strategy is like Trainer, for the command of an external strategy. Its keys start with
+// "strategy." instead of "trainer.".
+func Strategy(command []string, dir string, digests map[string]string) error {
+	found := map[string]string{}
+	err := Trainer(command, dir, nil, found)
+	for key, digest := range found {
+		digests["strategy"+strings.TrimPrefix(key, "trainer")] = digest
+	}
+	return err
+}
+
+// isCode reports whether an input is a program or its source. A command's argument may also name a
+// data file, so it counts as code only if it has the extension of a script.
+func isCode(key, path string) bool {
+	_, rest, _ := strings.Cut(key, ".")
+	kind, word, _ := strings.Cut(rest, ".")
+	if kind == "command" {
+		return word == "0" ||
+			slices.Contains([]string{".py", ".sh", ".js", ".jl", ".R"}, filepath.Ext(path))
+	}
+	return kind == "module" || kind == "script"
+}
+
 // NoSourceWarning is the warning to print when LacksSource returns true.
 const NoSourceWarning = "the trainer's Python source was not found, so changes to its code may " +
 	"go unnoticed; name its files in trainer.command"

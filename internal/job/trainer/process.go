@@ -49,7 +49,7 @@ func (p *Program) start(ctx context.Context) (_ *process, err error) {
 			return nil, errors.Join(err, c.conn.Close())
 		}
 	}
-	c.in, c.output = bufio.NewReaderSize(c.conn, maxLine), tailOutput(pipe)
+	c.in, c.output = bufio.NewReaderSize(c.conn, maxLine), tailOutput(pipe, p.Output)
 	return c, nil
 }
 
@@ -75,10 +75,13 @@ func (c *process) stop() (end string) {
 	return c.cmd.ProcessState.String()
 }
 
-// outputTail keeps the last tailBytes bytes of a trainer's output.
+// outputTail keeps the end of a trainer's output.
 type outputTail struct {
 	pipe *os.File
 	done chan struct{}
+	log  io.Writer // receives all output
+
+	maxBytes, maxLines int
 	// `last` holds the most recent output. Until the `done` channel is closed, only the goroutine
 	// that reads the pipe may access this field.
 	last []byte
@@ -89,10 +92,17 @@ const (
 	tailBytes = 4096
 	tailLines = 10
 	tailRunes = 200
+	// longTail multiplies the bytes and lines if Program.Output is set. A traceback through a
+	// framework has dozens of lines, and the user's own code is near its start.
+	longTail = 6
 )
 
-func tailOutput(pipe *os.File) *outputTail {
-	o := &outputTail{pipe: pipe, done: make(chan struct{})}
+func tailOutput(pipe *os.File, log io.Writer) *outputTail {
+	o := &outputTail{pipe: pipe, done: make(chan struct{}), log: io.Discard,
+		maxBytes: tailBytes, maxLines: tailLines}
+	if log != nil {
+		o.log, o.maxBytes, o.maxLines = log, longTail*tailBytes, longTail*tailLines
+	}
 	go func() {
 		defer close(o.done)
 		_, _ = io.Copy(o, pipe) // runs until EOF, or until finish closes the pipe
@@ -101,8 +111,9 @@ func tailOutput(pipe *os.File) *outputTail {
 }
 
 func (o *outputTail) Write(b []byte) (int, error) {
-	o.last = append(o.last, b[max(0, len(b)-tailBytes):]...)
-	o.last = o.last[max(0, len(o.last)-tailBytes):]
+	_, _ = o.log.Write(b) // keep reading after an error, or the process would block
+	o.last = append(o.last, b[max(0, len(b)-o.maxBytes):]...)
+	o.last = o.last[max(0, len(o.last)-o.maxBytes):]
 	return len(b), nil
 }
 
@@ -123,7 +134,7 @@ func (o *outputTail) finish() {
 // finish.
 func (o *outputTail) lines() []string {
 	all := strings.FieldsFunc(string(o.last), func(r rune) bool { return r == '\n' || r == '\r' })
-	all = all[max(0, len(all)-tailLines):]
+	all = all[max(0, len(all)-o.maxLines):]
 	for i, line := range all {
 		all[i] = fmt.Sprintf("%.*s", tailRunes, printable(line))
 	}

@@ -18,6 +18,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -92,6 +93,9 @@ type Program struct {
 	// If RejectState is set, a training request that returns personal tensors or other state fails
 	// with this error.
 	RejectState error
+	// If Output is set, it receives the process's standard output and standard error as they
+	// arrive, and an Error includes more of their last lines. Its write errors are ignored.
+	Output io.Writer
 
 	cfg  Config
 	dir  string       // directory for exchanged files; created on first use

@@ -34,6 +34,7 @@ func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 	}
 	bySetup := map[int]map[string]string{}
 	var stale, changes []string
+	onlyCode := true
 	for i := range cells {
 		c := &cells[i]
 		similar := found[withoutDigest(c.dir)]
@@ -56,9 +57,16 @@ func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 		}
 		earlier := s.runDir(c.dir).recordedInputs()
 		var changed *filedigest.Changed
-		if earlier != nil &&
-			errors.As(filedigest.Compare(&c.experiment, earlier, c.inputs), &changed) {
+		if earlier == nil ||
+			!errors.As(filedigest.Compare(&c.experiment, earlier, c.inputs), &changed) {
+			continue
+		}
+		unfinished := Unfinished(s.runDir(c.dir).path)
+		if !changed.OnlyCode || !s.cfg.AllowChangedCode {
 			stale, changes = append(stale, c.dir), append(changes, changed.Inputs...)
+			onlyCode = onlyCode && changed.OnlyCode
+		} else if !unfinished {
+			s.notef("%s: %v; the result is that of the earlier code", c.dir, changed)
 		}
 	}
 	if stale == nil {
@@ -72,7 +80,8 @@ func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 	}
 	return usererr.WithHint(fmt.Errorf("%s changed since %s ran in %s; affected cells: %s",
 		strings.Join(slices.Compact(changes), ", "), count, s.cfg.Dir, strings.Join(stale, ", ")),
-		"choose another --out, or move these cells' directories elsewhere to run them again")
+		"choose another --out, or move these cells' directories elsewhere to run them again"+
+			changedCodeHint(onlyCode))
 }
 
 // runDir returns the directory of a cell, for reading.
@@ -119,13 +128,9 @@ func (d *runDir) relocatedInputs(
 		yamlfile.Read(d.file(experimentFile), &earlier) != nil {
 		return nil
 	}
-	// Accept a different trainer directory only if the old one no longer exists, which indicates a
-	// move. Two existing directories may hold different experiments, because a trainer can read
-	// files that have no recorded digest.
-	if earlier.Trainer.Dir != x.Trainer.Dir {
-		if _, err := os.Stat(earlier.Trainer.Dir); !errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
+	if !sameOrMoved(earlier.Trainer.Dir, x.Trainer.Dir) ||
+		!sameOrMoved(earlier.Strategy.Dir, x.Strategy.Dir) {
+		return nil
 	}
 	digests := d.recordedInputs()
 	have, err1 := filedigest.Settings(&earlier, digests, filedigest.Unnamed)
@@ -135,6 +140,14 @@ func (d *runDir) relocatedInputs(
 		return nil
 	}
 	return digests
+}
+
+// sameOrMoved reports whether a program's directory is unchanged, or the earlier one is gone, which
+// indicates a move. Two existing directories may hold different experiments, because a program can
+// read files that have no recorded digest.
+func sameOrMoved(earlier, now string) bool {
+	_, err := os.Stat(earlier)
+	return earlier == now || errors.Is(err, fs.ErrNotExist)
 }
 
 // checkInputs returns a *filedigest.Changed if the input files have changed since a finished run
@@ -160,7 +173,21 @@ func (cfg *RunConfig) explainChange(err error) error {
 		return err
 	}
 	return usererr.WithHint(err,
-		fmt.Sprintf("choose another --out, or move %s elsewhere to run the experiment again", cfg.Dir))
+		fmt.Sprintf("choose another --out, or move %s elsewhere to run the experiment again", cfg.Dir)+
+			changedCodeHint(onlyCodeChanged(err)))
+}
+
+func onlyCodeChanged(err error) bool {
+	changed, ok := errors.AsType[*filedigest.Changed](err)
+	return ok && changed.OnlyCode
+}
+
+// changedCodeHint returns the end of the hint for changed inputs.
+func changedCodeHint(onlyCode bool) string {
+	if !onlyCode {
+		return ""
+	}
+	return "; to keep the rounds that the earlier code finished, add --allow-changed-code"
 }
 
 // warnIfUnverified warns if a run did not record the digests of all its input files, because

@@ -21,10 +21,12 @@ type RunConfig struct {
 	Loader     *dataset.Loader // loads the data sets; must not be nil
 	Version    string          // version of choir, recorded in the result
 	Dir        string          // output directory; empty to keep no files
-	Resume     bool            // continue an existing run in Dir
-	// If PackModel is set, the final model is saved in Dir. PackModel receives the model file and
-	// adds whatever is needed to make predictions with it.
-	PackModel func(file []byte) ([]byte, error)
+	Resume     bool            // continue an existing run in Dir, possibly with more rounds
+	// AllowChangedCode accepts a run in Dir that used other code for its trainer or strategy.
+	AllowChangedCode bool
+	// If PackModel is set, the final model is saved in Dir. PackModel receives the path of the run's
+	// schema and the model file, and adds whatever is needed to make predictions with that file.
+	PackModel func(schema string, file []byte) ([]byte, error)
 
 	// The callbacks may be nil.
 	Note  func(text string) // receives one-line notes and warnings for the user
@@ -37,6 +39,7 @@ type RunConfig struct {
 	Progress func(first int, p simulate.Point)
 
 	inputs map[string]string // digests of the current inputs; nil if they are not known yet
+	isCell bool              // the run is part of a sweep
 }
 
 // RunResult is the outcome of one run.
@@ -50,10 +53,12 @@ type RunResult struct {
 // RunOne runs or resumes an experiment. If training diverges, it returns both a result and an
 // error.
 func RunOne(ctx context.Context, cfg RunConfig) (*RunResult, error) {
-	sim := simulate.RunConfig{Seed: cfg.Experiment.Seeds[0], Fidelity: cfg.Fidelity,
-		Workers: cfg.Workers, Loader: cfg.Loader, Stage: cfg.Stage}
+	sim := cfg.simulation()
 	if cfg.Dir == "" {
 		return cfg.train(ctx, &runDir{}, sim)
+	}
+	if err := cfg.extend(); err != nil {
+		return nil, err
 	}
 	clipping := cfg.Experiment.Privacy.Clipping
 	d, start, done, err := openRunDir(cfg.Dir, &cfg.Experiment, cfg.Fidelity, cfg.Resume)
@@ -80,16 +85,25 @@ func RunOne(ctx context.Context, cfg RunConfig) (*RunResult, error) {
 		return cfg.reuse(done)
 	}
 	sim.Start, sim.Keep, sim.Dir = start, d.saveSnapshotIfDue, d.file(FederationDir)
+	logs := &logFiles{dir: d}
+	sim.KeepLast, sim.Output = d.saveSnapshot, logs.writer
 	if cfg.PackModel != nil {
 		sim.Model = func(file []byte) error {
-			file, err := cfg.PackModel(file)
+			file, err := cfg.PackModel(cfg.Experiment.Data.Schema, file)
 			if err != nil {
 				return err
 			}
 			return d.write(ModelFile, file)
 		}
 	}
-	return cfg.train(ctx, d, sim)
+	r, err := cfg.train(ctx, d, sim)
+	return r, errors.Join(err, logs.close())
+}
+
+func (cfg *RunConfig) simulation() simulate.RunConfig {
+	return simulate.RunConfig{Seed: cfg.Experiment.Seeds[0], Fidelity: cfg.Fidelity,
+		Workers: cfg.Workers, Loader: cfg.Loader, Stage: cfg.Stage,
+		AllowChangedCode: cfg.AllowChangedCode}
 }
 
 // train runs the remaining rounds, and writes the files of the finished run.
@@ -116,6 +130,8 @@ func (cfg *RunConfig) train(
 		err = usererr.WithHint(err,
 			fmt.Sprintf("remove %s; the run then restarts from the beginning and gives the same result",
 				d.file(FederationDir)))
+	} else if err != nil && r != nil && r.Diverged == "" && cfg.Dir != "" {
+		err = cfg.explainCrash(err, d)
 	}
 	if err != nil && (r == nil || r.Diverged == "") {
 		return nil, err
@@ -135,9 +151,31 @@ func (cfg *RunConfig) train(
 	return &RunResult{Run: run}, err
 }
 
+// explainCrash adds a hint on how to continue a run whose trainer or strategy may have failed.
+func (cfg *RunConfig) explainCrash(err error, d *runDir) error {
+	if x := &cfg.Experiment; !x.Trainer.IsSet() && len(x.Strategy.Command) == 0 {
+		return err
+	}
+	hint, how := "fix the problem", "with --resume"
+	if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
+		hint = hinted.Hint
+	}
+	if cfg.isCell {
+		how = "again"
+	}
+	hint += "; to continue, run the same command " + how +
+		", and add --allow-changed-code if you edit the code"
+	if len(d.logs()) > 0 {
+		hint += "; the full output is in " + d.file("*"+logSuffix)
+	}
+	return usererr.WithHint(err, hint)
+}
+
 // reuse returns the stored result of a finished run, unless its inputs have changed.
 func (cfg *RunConfig) reuse(r *simulate.Result) (*RunResult, error) {
-	if err := cfg.checkInputs(r); err != nil {
+	if err := cfg.checkInputs(r); cfg.AllowChangedCode && onlyCodeChanged(err) {
+		cfg.notef("%s: %v; the result is that of the earlier code", cfg.Dir, err)
+	} else if err != nil {
 		return nil, cfg.explainChange(err)
 	}
 	cfg.warnIfUnverified(r)

@@ -25,8 +25,9 @@ import (
 //
 //   - the experiment and the per-round results
 //   - for a finished run, the final result and an HTML page
-//   - for an unfinished run, a snapshot for --resume, and the data of any real coordinators and
-//     nodes that the run uses
+//   - a snapshot, from which the run can be resumed or extended
+//   - for an unfinished run, the data of any real coordinators and nodes that the run uses
+//   - the output of external programs, which is appended to
 type runDir struct {
 	path         string
 	system       bool // the run uses real coordinators and nodes (fidelity "system")
@@ -283,12 +284,16 @@ func (d *runDir) finish(run report.Run) error {
 	return d.cleanUp()
 }
 
-// cleanUp removes files that a finished run does not need.
+// cleanUp removes files that a finished run does not need. The snapshot stays, so that the run can
+// be extended, unless it depends on the removed coordinators and nodes.
 func (d *runDir) cleanUp() error {
 	if err := os.RemoveAll(d.file(FederationDir)); err != nil {
 		return err
 	}
-	return d.remove(snapshotFile, lockFile)
+	if d.system {
+		return d.remove(snapshotFile, lockFile)
+	}
+	return d.remove(lockFile)
 }
 
 // resumeCleanUp finishes deleting the files that a completed run no longer needs. They are left

@@ -80,10 +80,14 @@ func (d *runDir) restore() (*simulate.Snapshot, error) {
 
 // saveSnapshotIfDue writes a snapshot if one is due.
 func (d *runDir) saveSnapshotIfDue(s *simulate.Snapshot) error {
-	now := time.Now()
-	if now.Sub(d.lastSnapshot) < max(minSnapshotInterval, snapshotCostFactor*d.snapshotCost) {
+	if time.Since(d.lastSnapshot) < max(minSnapshotInterval, snapshotCostFactor*d.snapshotCost) {
 		return nil
 	}
+	return d.saveSnapshot(s)
+}
+
+func (d *runDir) saveSnapshot(s *simulate.Snapshot) error {
+	now := time.Now()
 	// Write the per-round results before the snapshot. A snapshot can be restored only if the
 	// results of all rounds up to it are on disk.
 	if err := d.writeRounds(); err != nil {

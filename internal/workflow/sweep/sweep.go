@@ -34,11 +34,16 @@ type Config struct {
 	Version  string          // version of choir, recorded in the results
 	Loader   *dataset.Loader // loads the data sets; must not be nil
 
+	// These fields apply to every run; see RunConfig.
+	AllowChangedCode bool
+	PackModel        func(schema string, file []byte) ([]byte, error)
+
 	// The callbacks below may be nil. They are called in the order listed, and never concurrently.
 	//
 	// `Planned` receives the number of runs on this machine and the number in the whole sweep.
 	Planned  func(cells, total int)
 	Checked  func(rejected []Failure)
+	Note     func(text string) // receives one-line notes on how earlier runs are reused
 	Progress func(Progress)
 }
 
@@ -100,6 +105,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := s.matchEarlierRuns(ctx, cells); err != nil {
 		return nil, err
 	}
+	s.extendShorterRuns(ctx, cells)
 	s.runCells(ctx, cells)
 	if err := ctx.Err(); err != nil {
 		return r, err
@@ -177,14 +183,13 @@ func (s *sweeper) runCells(ctx context.Context, cells []cell) {
 // runCell starts or resumes one run (cell) of the sweep.
 func (s *sweeper) runCell(ctx context.Context, c cell, workers int) {
 	dir, lastRound := filepath.Join(s.cfg.Dir, c.dir), 0
-	r, err := RunOne(ctx, RunConfig{
-		Experiment: c.experiment, Fidelity: s.cfg.Fidelity, Workers: workers, Loader: s.cfg.Loader,
-		Dir: dir, Resume: true, Version: s.cfg.Version, inputs: c.inputs,
-		Progress: func(first int, p simulate.Point) {
-			s.addRounds(p.Round-lastRound, max(first-1-lastRound, 0))
-			lastRound = p.Round
-		},
-	})
+	cfg := s.runConfig(c)
+	cfg.Workers = workers
+	cfg.Progress = func(first int, p simulate.Point) {
+		s.addRounds(p.Round-lastRound, max(first-1-lastRound, 0))
+		lastRound = p.Round
+	}
+	r, err := RunOne(ctx, cfg)
 	diverged := r != nil && r.Result.Diverged != ""
 	if err != nil && ctx.Err() != nil && !diverged {
 		return
@@ -211,6 +216,19 @@ func (s *sweeper) runCell(ctx context.Context, c cell, workers int) {
 	}
 	if err != nil {
 		s.result.Failed = append(s.result.Failed, Failure{c.dir, c.setup, err})
+	}
+}
+
+func (s *sweeper) runConfig(c cell) RunConfig {
+	return RunConfig{Experiment: c.experiment, Fidelity: s.cfg.Fidelity, Loader: s.cfg.Loader,
+		Dir: filepath.Join(s.cfg.Dir, c.dir), Resume: true, Version: s.cfg.Version,
+		AllowChangedCode: s.cfg.AllowChangedCode, inputs: c.inputs, isCell: true,
+		PackModel: s.cfg.PackModel}
+}
+
+func (s *sweeper) notef(format string, args ...any) {
+	if s.cfg.Note != nil {
+		s.cfg.Note(fmt.Sprintf(format, args...))
 	}
 }
 

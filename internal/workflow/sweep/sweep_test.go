@@ -121,7 +121,7 @@ func TestRunOneKeepsItsDirectory(t *testing.T) {
 	var notes []string
 	cfg := RunConfig{Experiment: quick(1, 7).Experiment, Fidelity: simulate.Math, Dir: t.TempDir(),
 		Loader:    &dataset.Loader{},
-		PackModel: func([]byte) ([]byte, error) { return []byte("packed"), nil },
+		PackModel: func(string, []byte) ([]byte, error) { return []byte("packed"), nil },
 		Note:      func(text string) { notes = append(notes, text) }}
 	first, err := RunOne(t.Context(), cfg)
 	if err != nil || first.Skipped || len(first.Points) != 3 || first.Result.Seed != 7 {

@@ -80,7 +80,7 @@ func (e *Source) overrides(key string) bool {
 func (e *Source) Read() (x simulate.Experiment, err error) {
 	if b, ok := simulate.BuiltinNamed(e.name); ok {
 		x = b.Experiment
-		if b.FollowsData && e.overridesData() {
+		if b.FollowsData && e.overridden().Data.AreRows() {
 			x = e.withoutSettings(x)
 		}
 		if e.overrides("data.path") {
@@ -97,6 +97,10 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 	if e.overrides("cohort.nodes") {
 		x.Cohort.Share = 0
 	}
+	if name := e.overridden().Strategy.Name; x.Strategy.Name == ExternalStrategy &&
+		name != "" && name != ExternalStrategy {
+		x.Strategy.Command, x.Strategy.Dir, x.Strategy.Settings = nil, "", nil
+	}
 	for _, c := range e.Overrides {
 		if err := yamlfile.Set(c.Flag, c.Text, &x); err != nil {
 			return x, err
@@ -107,17 +111,20 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 			return x, err
 		}
 	}
+	if err := e.checkNoneLost(); err != nil {
+		return x, err
+	}
 	return x, MakeAbsolute(&x)
 }
 
-// overridesData reports whether the overrides select a data file with a schema.
-func (e *Source) overridesData() bool {
+// overridden returns an experiment that has only the values of the overrides.
+func (e *Source) overridden() *simulate.Experiment {
 	var x simulate.Experiment
 	for _, c := range e.Overrides {
 		// An invalid override is ignored here. Source.Read reports it later.
 		_ = yamlfile.Set(c.Flag, c.Text, &x)
 	}
-	return x.Data.AreRows()
+	return &x
 }
 
 // withoutSettings discards a built-in experiment's settings, so that the defaults apply. It is used

@@ -24,14 +24,15 @@ type Loader struct {
 	mu sync.Mutex
 	// files holds the text encoders of all schemas read so far. Each encoder caches the vectors
 	// that it has computed.
-	files encoderloader.Files
-	last  *schemas.Schema
+	files  encoderloader.Files
+	byPath map[string]*schemas.Schema
 }
 
 // NewLoader returns a loader that stops downloading and encoding when ctx is done.
 func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 	var warned sync.Map // paths whose warnings were printed
 	l := &Loader{files: encoderloader.Files{Bytes: map[string][]byte{}, Set: vectors.Set{}}}
+	l.byPath = map[string]*schemas.Schema{}
 	l.Schema = func(path string) (*schemas.Schema, error) { return l.resolve(ctx, t, path) }
 	l.Encode = func(s *schemas.Schema, rows []schemas.Row) error {
 		l.mu.Lock()
@@ -65,19 +66,19 @@ func (l *Loader) resolve(
 			l.files.Set[digest] = &cachingEncoder{encoder: e}
 		}
 	}
-	l.last = s
+	l.byPath[path] = s
 	return s, err
 }
 
-// Attach embeds the encoders of the most recently read schema in a model file, and returns the
-// result.
-func (l *Loader) Attach(file []byte) ([]byte, error) {
+// Attach embeds the encoders of a schema in a model file, and returns the result. `schema` is the
+// path from which the loader has read the schema, or "" if the data has no schema file.
+func (l *Loader) Attach(schema string, file []byte) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !vectors.NeedsEncoder(l.last) {
+	if !vectors.NeedsEncoder(l.byPath[schema]) {
 		return file, nil
 	}
-	return l.files.Attach(file, l.last)
+	return l.files.Attach(file, l.byPath[schema])
 }
 
 // cachingEncoder caches the vector of each text. It reports truncation only the first time it

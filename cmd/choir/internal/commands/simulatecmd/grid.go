@@ -25,6 +25,9 @@ type gridFlags struct {
 // setups expands the flags into the sweep's setups. A setup is one experiment with one combination
 // of settings. The order is the same on every machine. Use sources[i] to trace an error in
 // setups[i] to a flag or a line of a file.
+//
+// A built-in strategy ignores the flags that configure an external one, so a baseline runs once
+// however many values those flags have.
 func (f *gridFlags) setups() (setups []sweep.Setup, sources []*experimentfile.Source, _ error) {
 	experiments, err := experimentfile.MatchNames(f.Experiments)
 	if err != nil {
@@ -38,11 +41,24 @@ func (f *gridFlags) setups() (setups []sweep.Setup, sources []*experimentfile.So
 	if err != nil {
 		return nil, nil, err
 	}
+	hasExternal := false
+	baselines := map[string]bool{} // setups that ignore the flags for an external strategy
 	for _, name := range experiments {
 		for _, c := range combinations {
-			source := experimentfile.Flags{Experiment: name, Set: f.Set}.Source()
-			source.Overrides = append(source.Overrides, c.overrides...)
-			x, err := source.Read()
+			source, common := f.source(name, c), f.source(name, c)
+			common.Overrides = slices.DeleteFunc(common.Overrides,
+				experimentfile.Override.NeedsExternalStrategy)
+			x, err := common.Read()
+			switch id := fmt.Sprintf("%#v", *common); {
+			case err != nil || len(common.Overrides) == len(source.Overrides):
+			case x.Strategy.Name == experimentfile.ExternalStrategy:
+				hasExternal = true
+				x, err = source.Read()
+			case baselines[id]:
+				continue
+			default:
+				baselines[id], source, c = true, common, c.forBuiltinStrategy()
+			}
 			if err != nil {
 				return nil, nil, err
 			}
@@ -61,7 +77,19 @@ func (f *gridFlags) setups() (setups []sweep.Setup, sources []*experimentfile.So
 			}
 		}
 	}
+	if len(baselines) > 0 && !hasExternal {
+		return nil, nil, usererr.Usage("strategy.command, strategy.dir and strategy.settings apply "+
+			"only to an external strategy, but are set only for built-in ones",
+			"add --grid strategy.name=external,fedavg, or remove the flags that set them")
+	}
 	return setups, sources, nil
+}
+
+// source returns an experiment's source, with the --set flags and a combination's overrides.
+func (f *gridFlags) source(name string, c combination) *experimentfile.Source {
+	source := experimentfile.Flags{Experiment: name, Set: f.Set}.Source()
+	source.Overrides = append(source.Overrides, c.overrides...)
+	return source
 }
 
 func (f *gridFlags) triesStrategies() bool {
@@ -153,6 +181,16 @@ func (c combination) with(more experimentfile.Override) combination {
 	name := key[strings.LastIndexByte(key, '.')+1:]
 	label := strings.TrimSpace(c.label + " " + name + "=" + value)
 	return combination{append(slices.Clone(c.overrides), more), label}
+}
+
+// forBuiltinStrategy returns the combination without the overrides for an external strategy.
+func (c combination) forBuiltinStrategy() (rest combination) {
+	for _, o := range c.overrides {
+		if !o.NeedsExternalStrategy() {
+			rest = rest.with(o)
+		}
+	}
+	return rest
 }
 
 // splitValues splits text at the commas that are outside brackets, braces and quotes.

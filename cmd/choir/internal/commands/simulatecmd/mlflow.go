@@ -41,6 +41,7 @@ func (t *tracker) start(begun bool) {
 	// Do not log the external trainer's settings, because its arguments and environment may contain
 	// secrets.
 	x.Trainer = simulate.TrainerSettings{}
+	x.Strategy.Command, x.Strategy.Dir = nil, "" // likewise for an external strategy
 	t.run.Settings(x)
 	t.run.Settings(map[string]any{"fidelity": t.fidelity})
 }

@@ -26,7 +26,12 @@ type runCommand struct {
 	Seed     *uint64 `help:"Random seed. Default: the experiment's first seed, or 0." placeholder:"N"`
 	Fidelity string  `help:"How to simulate (${enum}): math calls the algorithm directly; system runs real coordinators and nodes." enum:"math,system" default:"math"`
 	Out      string  `help:"Write all output files to DIR, which must be empty or not exist. Default: write only the HTML report, to a temporary file." placeholder:"DIR" type:"path"`
-	Resume   bool    `help:"Resume the interrupted run in --out, or start a new run if there is none."`
+	Resume   bool    `help:"Resume or extend the run in --out, or start a new run if there is none."`
+	changedCodeFlag
+}
+
+type changedCodeFlag struct {
+	AllowChangedCode bool `help:"Continue runs although the trainer's or strategy's code has changed. Their results record the change. Finished runs are not repeated."`
 }
 
 // Help returns the detailed text for --help.
@@ -42,10 +47,17 @@ With --out, the command writes these files to DIR:
   rounds.jsonl, rounds.csv  one line per round
   report.html, result.json  the results
   model.safetensors         the last or best model, for choir model export
+  trainer-N.log             what worker N's trainer printed, if anything
+  strategy.log              what an external strategy printed, if anything
+  snapshot                  the checkpoint for --resume
 
 --resume continues an interrupted run from its last snapshot. With --fidelity system, it restarts
 the run's coordinators and nodes, whose state stays in DIR until the run finishes. A run cannot be
-resumed if its data, initial model or trainer have changed.
+resumed if its data, initial model or code have changed. After you fix a trainer or strategy that
+crashed, add --allow-changed-code.
+
+--resume --set rounds=N extends a finished or interrupted run. The result is that of a run of N
+rounds. This requires --fidelity math, and noise that does not depend on the number of rounds.
 
 If training diverges, the run stops early with exit code 1. The results of the earlier rounds are
 kept, and --resume does not retry the run.
@@ -79,6 +91,9 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	if c.Resume && c.Out == "" {
 		return usererr.Usage("--resume requires --out with the directory of the run", "")
 	}
+	if c.AllowChangedCode && !c.Resume {
+		return usererr.Usage("--allow-changed-code requires --resume", "")
+	}
 	server, err := c.Server()
 	if err != nil {
 		return err
@@ -101,8 +116,10 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		fidelity: c.Fidelity, dir: c.Out}
 	r, err := sweep.RunOne(ctx, sweep.RunConfig{
 		Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Loader: &loader.Loader,
-		Version: string(version), Dir: c.Out, Resume: c.Resume, PackModel: loader.Attach,
-		Note: func(text string) { fmt.Fprintln(t.Err, text) },
+		Version: string(version), Dir: c.Out, Resume: c.Resume,
+		PackModel:        loader.Attach,
+		AllowChangedCode: c.AllowChangedCode,
+		Note:             func(text string) { fmt.Fprintln(t.Err, text) },
 		Stage: func(name string) {
 			stages.Begin(name)
 			// Restart the meter at each stage, so that its time estimate does not include the setup

@@ -23,6 +23,7 @@ type sweepCommand struct {
 	Out      string `help:"Output directory for the report and for one subdirectory per run." placeholder:"DIR" type:"path" required:""`
 	Shard    string `help:"Run only shard I of N. Default: the shard set by a Kubernetes Indexed Job or a Slurm array, otherwise the whole sweep." placeholder:"I/N"`
 	Parallel int    `help:"Number of runs (cells) to execute at the same time; they share the CPU cores. Default: one per core." placeholder:"N"`
+	changedCodeFlag
 }
 
 // Help returns the detailed text for --help.
@@ -30,10 +31,13 @@ func (sweepCommand) Help() string {
 	return `Runs every combination of values with every seed. Each such run is called a cell.
 
 After an interruption, run the same command again: finished cells are skipped and interrupted cells
-resume. If their data, initial model or trainer have changed, the sweep lists the changed files and
-runs nothing. Cells with invalid settings are reported before the first cell starts. Invalid cells
-and cells that diverge do not stop the sweep, but the exit code is 1. choir simulate report shows
-the results at any time.
+resume. If their data, initial model or code have changed, the sweep lists the changed files and
+runs nothing; see --allow-changed-code. Cells with invalid settings are reported before the first
+cell starts. Invalid cells and cells that diverge do not stop the sweep, but the exit code is 1.
+choir simulate report shows the results at any time.
+
+Each cell's directory has the files of choir simulate run --out. If you repeat a sweep with more
+rounds, the new cells continue from the snapshots of the shorter ones, which are kept.
 
 To use several machines, give each one a shard of the cells, such as --shard 0/4 to 3/4. The shard
 is detected automatically in Kubernetes Indexed Jobs (JOB_COMPLETION_INDEX with JOB_COMPLETIONS) and
@@ -64,10 +68,11 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 	stages, meter := cli.NewStages(t.Err, "sweep"), cli.NewMeter(t.Err, "sweep")
 	defer stages.End()
 	var rejected []failedCell
+	loader := experimentfile.NewLoader(ctx, t)
 	r, err := sweep.Run(ctx, sweep.Config{
 		Setups: setups, Shard: shard.Shard, Dir: c.Out, Fidelity: simulate.Fidelity(c.Fidelity),
 		Parallel: c.Parallel, Version: string(version),
-		Loader: &experimentfile.NewLoader(ctx, t).Loader,
+		Loader: &loader.Loader, PackModel: loader.Attach, AllowChangedCode: c.AllowChangedCode,
 		Planned: func(cells, total int) {
 			if shard.Count > 1 {
 				fmt.Fprintf(t.Err, "shard %s: %d of %d cells (%s)\n", shard, cells, total, shard.source)
@@ -79,6 +84,7 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 			rejected = explainFailures(failures, sources)
 			printFailed(t.Err, rejected)
 		},
+		Note: func(text string) { fmt.Fprintln(t.Err, text) },
 		Progress: func(p sweep.Progress) {
 			meter.Rounds(p.SkippedRounds+1, p.FinishedRounds, p.Rounds,
 				fmt.Sprintf("%d of %s", p.FinishedCells, format.Count(p.Cells, "cell")))
