@@ -153,6 +153,7 @@ var dataPackages = []string{
 	"internal/data/dialects", "internal/data/schemas", "internal/data/growth",
 	"internal/data/datasets", "internal/data/validate", "internal/data/readers/grid",
 	"internal/data/readers/parse", "internal/data/readers/parquet", "internal/data/readers/xlsx",
+	"internal/data/readers/arrays",
 	"internal/data/readers", "internal/data/infer", "internal/data/samples", "model/data",
 }
 

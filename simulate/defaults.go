@@ -7,6 +7,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/model"
+	"choir.example/simulate/dataset"
 )
 
 // Resolve returns the experiment with the defaults that Run would apply. If the defaults depend on
@@ -39,12 +40,29 @@ func (x *Experiment) infersArchitecture() bool {
 // usesSchemaDefaults reports whether the experiment gets a job's defaults for its schema.
 func (x *Experiment) usesSchemaDefaults() bool { return x.infersArchitecture() || x.forDevices() }
 
+// architectureForShape returns the default architecture for files without a schema. It returns ""
+// if the inputs are ids.
+func architectureForShape(d *dataset.Dataset) string {
+	switch shape := d.Train.Input; {
+	case d.Tables != nil || d.Train.Targets != 1:
+		return ""
+	case len(shape) < 3 || min(shape[0], shape[1]) < 16: // too small to pool repeatedly
+		return "mlp"
+	case d.Train.Values() > schemas.MaxPixels:
+		return "strided"
+	}
+	return "cnn"
+}
+
 // applyDefaults fills in the default settings that the experiment needs. It leaves other settings
 // empty, because snapshots and run directories identify an experiment by its settings. The default
 // "personalise: true" does not affect that identity, so it may be filled in even if it is not
 // needed.
 func (t *trial) applyDefaults() (err error) {
 	x := t.exp
+	if x.infersArchitecture() && x.Data.Path != "" && x.Data.Schema == "" {
+		x.Architecture.Name = architectureForShape(t.data)
+	}
 	var schema *schemas.Schema
 	if x.usesSchemaDefaults() {
 		schema = t.data.Schema

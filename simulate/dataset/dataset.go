@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/config/nearest"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/readers/arrays"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/simulate/partition"
@@ -25,21 +26,26 @@ import (
 // DataSettings select a data set and its options. A zero field selects the default. Setting an
 // option that the data set does not support is an error.
 type DataSettings struct {
-	// Name of the data set, one of DataSets. The default is "rows" (your own file) if a schema or
-	// path is given, and "shoppers" otherwise.
+	// Name of the data set, one of DataSets. The default is "rows" (your own file) if a schema is
+	// given, "arrays" (.npz or Parquet images) if only a path is given, and "shoppers" otherwise.
 	Name string `json:"name,omitempty" yaml:"name"`
-	// Path of the data file, or of the directory that contains a published data set.
+	// Path of the data file, or of a directory with a published data set or one file per client.
 	Path string `json:"path,omitempty" yaml:"path"`
-	// For the "rows" data set: the file of test rows. By default, a fifth of the rows in the data
+	// For "rows" and "arrays": the file of test rows. By default, a fifth of the rows in the data
 	// file are used for testing.
 	Test string `json:"test,omitempty" yaml:"test"`
 	// For the "rows" data set: the schema file, which describes the columns.
 	Schema string `json:"schema,omitempty" yaml:"schema"`
-	// For the "rows" data set: the column that identifies each row's owner. A "natural" partition
+	// For "rows" and "arrays": the column that identifies each row's owner. A "natural" partition
 	// groups the rows by this column. The column does not have to be used in the schema.
 	By string `json:"by,omitempty" yaml:"by"`
 	// For the "rows" data set: format options that cannot be detected from the file.
 	Read data.Options `json:"read,omitzero" yaml:"read"`
+	// For the "arrays" data set: the column or array to predict. The default is y in a .npz file. In
+	// Parquet, it is the column named label, or the only candidate.
+	Label string `json:"label,omitempty" yaml:"label"`
+	// For the "arrays" data set: resize Parquet images to this height and width.
+	Size int `json:"size,omitempty" yaml:"size" usual:"the stored size"`
 
 	// Length of an example. The default is 80 characters (tinyshakespeare), 192 n-grams (banking77)
 	// or 20 products (online-retail, purchases).
@@ -113,7 +119,7 @@ type Dataset struct {
 	// in Columns[Natural]. TestOwners is nil if the owners are unknown.
 	TestOwners []int32
 
-	Schema *schemas.Schema // nil unless the data is tabular
+	Schema *schemas.Schema // nil unless a schema describes the examples
 	// TrainRows and TestRows are the table rows from which Train and Test were computed. They are
 	// nil if the examples did not come from rows.
 	TrainRows, TestRows []schemas.Row
@@ -135,6 +141,8 @@ type Dataset struct {
 	// `features` caches the results of WithInputs, which are copies of this data set with features
 	// added. It is set only if this data set has labels but no features yet.
 	features *featureCache
+	// arrayLabels holds the unscaled training and test labels of the "arrays" data set, or nil.
+	arrayLabels []float64
 }
 
 // LabelKind returns the kind of the label column, or "" if the data set has no schema.
@@ -194,6 +202,8 @@ var dataSets = map[string]datasetInfo{
 	"shop":              {[]string{"users", "examples"}, nil, always, generateShop},
 	"blobs":             {[]string{"examples", "features", "classes"}, nil, always, generateBlobs},
 	"rows":              {[]string{"path", "test", "schema", "by", "read"}, nil, always, loadUserRows},
+
+	arraysName: {[]string{"path", "test", "by", "label", "size"}, nil, lacksTestArrays, loadArrays},
 }
 
 // DataSets returns the sorted names of all data sets.
@@ -201,11 +211,17 @@ func DataSets() []string { return slices.Sorted(maps.Keys(dataSets)) }
 
 // find checks the settings and returns the data set that they name.
 func (s *DataSettings) find() (datasetInfo, error) {
-	if s.Name == "" && (s.Schema != "" || s.Path != "") {
+	if s.Name == "" && (s.Schema != "" || s.Path != "" && s.Read != data.Options{}) {
 		s.Name = "rows"
+	} else if s.Name == "" && s.Path != "" {
+		s.Name = arraysName
 	}
 	s.Name = cmp.Or(s.Name, "shoppers")
 	d, ok := dataSets[s.Name]
+	if name := strings.ToLower(s.Name); strings.HasPrefix(name, "cifar") || name == "femnist" {
+		return d, setting.Errorf("name", " %.40q is not built in; remove it, and set path to .npz or "+
+			"Parquet files as shown in %s", s.Name, arrays.Guide)
+	}
 	if !ok {
 		return d, setting.Errorf("name", " %.40q: %s", s.Name, nearest.OneOf(s.Name, DataSets()))
 	}
@@ -219,6 +235,7 @@ func (s *DataSettings) find() (datasetInfo, error) {
 		{"next", s.Next != ""}, {"validate", s.Validate}, {"alpha", s.Alpha != 0},
 		{"beta", s.Beta != 0}, {"iid", s.IID}, {"examples", s.Examples != 0},
 		{"features", s.Features != 0}, {"classes", s.Classes != 0}, {"users", s.Users != 0},
+		{"label", s.Label != ""}, {"size", s.Size != 0},
 	} {
 		if f.set && !slices.Contains(d.keys, f.key) {
 			return d, setting.Errorf(f.key, " does not apply to %s, only to %s", s.Name,

@@ -70,7 +70,7 @@ func TestDataRefusals(t *testing.T) {
 		want string
 	}{
 		{DataSettings{Name: "imagenet"},
-			`data: name "imagenet": expected one of banking77, blobs, fashion-mnist`},
+			`data: name "imagenet": expected one of arrays, banking77, blobs, fashion-mnist`},
 		{DataSettings{Name: "fashion-minst"}, `data: name "fashion-minst": did you mean fashion-mnist?`},
 		{DataSettings{Name: "mnist"},
 			"mnist requires path: expected a directory that contains train-images-idx3-ubyte, " +
@@ -85,7 +85,7 @@ func TestDataRefusals(t *testing.T) {
 		{DataSettings{Name: "mnist", Path: dir, Schema: "x"},
 			"schema does not apply to mnist, only to rows"},
 		{DataSettings{Name: "shoppers", Path: "x"},
-			"path does not apply to shoppers, only to banking77, fashion-mnist, "},
+			"path does not apply to shoppers, only to arrays, banking77, fashion-mnist, "},
 		{DataSettings{Schema: dir + "/v.json", Path: dir + "/v.csv", Read: data.Options{Numbers: "12"}},
 			`rows: read: numbers is "12"; expected one of 1249.5, `},
 		{DataSettings{Read: data.Options{SkipBad: 1}}, "read does not apply to shoppers, only to rows"},

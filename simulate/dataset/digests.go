@@ -29,7 +29,7 @@ func (e datasetInfo) publishedDigests(s DataSettings) (map[string]string, error)
 		}
 		paths = append(paths, filepath.Join(s.Path, name))
 	}
-	if e.files == nil && s.Schema == "" && filedigest.IsFile(s.Path) {
+	if e.files == nil && s.Schema == "" && s.Name != arraysName && filedigest.IsFile(s.Path) {
 		paths = []string{s.Path}
 	}
 	if paths == nil {

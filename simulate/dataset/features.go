@@ -75,6 +75,8 @@ func (d *Dataset) withInputs(inputs string, mayBatch bool) (*Dataset, error) {
 	rows := len(d.TrainRows) + len(d.ValidationRows) + len(d.TestRows)
 	f, large := d.features, 4*int64(rows)*int64(view.Features()) > maxFeatureBytes
 	switch same := view.Inputs() == d.Schema.Inputs(); {
+	case d.arrayLabels != nil:
+		return d.arraysWithInputs(view)
 	case same && d.ByBatch() && mayBatch:
 		return d, nil
 	case same && d.ByBatch():

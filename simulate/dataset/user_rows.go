@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/readers/arrays"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/model/data"
@@ -32,27 +33,17 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 		return nil, setting.In("read", err)
 	}
 	digests := fileDigests(s, schema)
-	found, lines := &rowsWithOwners{schema: schema, natural: s.By}, []int(nil)
-	if found.all, lines, err = own.readMature(l, "path", s.Path); err != nil {
+	found := &rowsWithOwners{schema: schema, natural: s.By}
+	if err := own.readTables(l, "path", s.Path, found); err != nil {
 		return nil, err
 	}
-	var testLines []int
 	if s.Test != "" {
-		if found.test, testLines, err = own.readMature(l, "test", s.Test); err != nil {
+		if err := own.readTables(l, "test", s.Test, found); err != nil {
 			return nil, err
 		}
 	}
-	if s.By != "" {
-		if found.owners, found.names, err = own.owners(s.Path, s.By, lines, nil); err != nil {
-			return nil, err
-		}
-	}
-	// Also read the owners of the test rows. An error is ignored, because the test file need not
-	// have the owner column.
-	if s.By != "" && s.Test != "" {
-		if more, names, err := own.owners(s.Test, s.By, testLines, found.names); err == nil {
-			found.owners, found.names = append(found.owners, more...), names
-		}
+	if err := found.checkPixelRange(); err != nil {
+		l.warn(s.Path, s.Path+": "+err.Error())
 	}
 	found.addRowDigests(digests)
 	if err := l.encode(schema, slices.Concat(found.all, found.test)); err != nil {
@@ -138,6 +129,7 @@ type rowReader struct {
 	format  data.Format
 	how     readers.CSV
 	by      string // see DataSettings.By
+	client  string // if not empty, the owner of all rows in the current file
 	history datasets.FileHistory
 }
 
@@ -181,6 +173,12 @@ func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines 
 func (o *rowReader) owners(
 	path, by string, lines []int, earlier []string,
 ) (owners []int32, names []string, err error) {
+	if o.client != "" {
+		if !slices.Contains(earlier, o.client) {
+			earlier = append(earlier, o.client)
+		}
+		return slices.Repeat([]int32{int32(slices.Index(earlier, o.client))}, len(lines)), earlier, nil
+	}
 	byLine := map[int]string{}
 	err = o.withFile("path", path, func(f io.Reader, how readers.CSV) error {
 		return o.format.ColumnOf(f, path, o.schema, how, by, func(line int, text string) error {
@@ -212,4 +210,24 @@ func (o *rowReader) owners(
 		owners[i] = numbers[byLine[line]]
 	}
 	return owners, names, nil
+}
+
+// checkPixelRange returns an error if pixels from 0 to 1 would be scaled as if they reached 255.
+func (r *rowsWithOwners) checkPixelRange() error {
+	s, brightest, limit := r.schema, 0., 0.
+	if s.Image == nil || s.Values() != len(s.Columns) {
+		return nil
+	}
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		for k := 0; k < len(r.all) && brightest <= 1 && c.Name != s.Label && c.Feature(); k++ {
+			brightest, limit = max(brightest, r.all[k][i]), c.Max
+		}
+	}
+	if brightest <= 1 && limit >= 255 {
+		return fmt.Errorf("no pixel exceeds 1, but the schema's pixels range up to %g, so the images "+
+			"are almost black; multiply the pixels by %[1]g, or use a .npz file (see %s)", limit,
+			arrays.Guide)
+	}
+	return nil
 }

@@ -90,6 +90,18 @@ func Open(file []byte) (f *File, err error) {
 	return f, nil
 }
 
+// Size returns the size of the upright image.
+func (f *File) Size() Size {
+	size := Size{f.config.Height, f.config.Width, 3}
+	if f.orientation >= firstTransposed {
+		size.Height, size.Width = size.Width, size.Height
+	}
+	if m := f.config.ColorModel; m == color.GrayModel || m == color.Gray16Model {
+		size.Channels = 1
+	}
+	return size
+}
+
 func has(file []byte, at int, text string) bool {
 	return len(file) >= at+len(text) && string(file[at:at+len(text)]) == text
 }

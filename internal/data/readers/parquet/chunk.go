@@ -98,6 +98,8 @@ func (c *chunk) entry() (grid.Cell, error) {
 	switch {
 	case err != nil:
 		return grid.Cell{}, err
+	case c.field.raw:
+		return text(string(v.b)), nil
 	case len(v.b) > grid.MaxRow:
 		return grid.Cell{}, grid.ErrLongRow
 	}

@@ -26,6 +26,9 @@ type field struct {
 	width   int // bytes per value; 0 for booleans and strings
 	cell    func(value) grid.Cell
 	tick    time.Duration // unit of a duration that is stored as an integer; otherwise 0
+
+	elements []format.SchemaElement // the field's element and its descendants
+	raw      bool                   // true if cells hold the stored bytes, which need not be text
 }
 
 func (f *field) end() int { return f.leaf + f.leaves }
@@ -47,11 +50,12 @@ func fieldsOf(schema []format.SchemaElement) (all []field, err error) {
 		if len(rest) == 0 {
 			return nil, grid.ErrDamaged
 		}
-		f := field{name: rest[0].Name, leaf: leaf,
+		f := field{name: rest[0].Name, leaf: leaf, elements: rest,
 			nested: rest[0].NumChildren.V > 0 && !isList(&rest[0])}
 		if rest, err = f.walk(rest, 1, 0, 0); err != nil {
 			return nil, err
 		}
+		f.elements = f.elements[:len(f.elements)-len(rest)]
 		leaf, all = f.end(), append(all, f)
 	}
 	return all, nil

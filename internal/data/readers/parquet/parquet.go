@@ -1,7 +1,7 @@
 // Package parquet reads the rows of a Parquet file, or of a directory of Parquet files, as text
 // cells such as 1249.5, true and 2026-03-04. OpenTable is the entry point. Only one page and the
 // dictionary of each column are held in memory. Lists of numbers are joined with spaces; other
-// nested columns are not supported.
+// nested columns are not supported. OpenImages reads files that contain images.
 //
 // Metadata is decoded by parquet-go, and pages are decompressed by the usual libraries. Page
 // decoding is implemented here, because parquet-go's reader allocates whatever size a page declares
@@ -119,6 +119,9 @@ func (r *reader) next() (line int, cells []grid.Cell, err error) {
 		}
 		if r.cells[i], err = c.cell(); err != nil {
 			return 0, nil, fmt.Errorf("row %d, column %.80q: %w", r.row, c.field.name, err)
+		}
+		if c.field.raw {
+			continue
 		}
 		if bytes += len(r.cells[i].Text); bytes > grid.MaxRow {
 			return 0, nil, fmt.Errorf("row %d: %w", r.row, grid.ErrLongRow)

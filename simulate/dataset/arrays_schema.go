@@ -1,0 +1,161 @@
+package dataset
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/readers/arrays"
+	"choir.example/internal/data/schemas"
+)
+
+// maxClasses keeps a column of ids or amounts from creating a huge output layer.
+const maxClasses = 1 << 15
+
+// setLabels sets the labels and, if possible, a schema. The schema tells the simulator the task,
+// and lets the saved model predict from files.
+func (a *arrayLoader) setLabels(d *Dataset) error {
+	y, label, err := a.parseLabels()
+	if err != nil {
+		return err
+	}
+	n, classes := len(a.train), max(len(label.Categories), 1)
+	d.Train.Classes, d.Test.Classes = classes, classes
+	d.Schema = d.arraySchema(label)
+	if d.Schema == nil && label.Kind == schemas.Numeric {
+		return fmt.Errorf("float labels select regression, which needs at most %d features, or grey "+
+			"or RGB images with pixels as uint8 or from 0 to 1", schemas.MaxColumns-1)
+	}
+	shift, scale := 0., 1.
+	if d.Schema != nil {
+		// The inputs are not standardised, so the statistics of a sample suffice.
+		sample := arrayRows(d.Schema, &d.Train, y[:n], 1+len(d.Train.X)>>22)
+		d.Statistics, err = schemas.NewStatistics(d.Schema, schemas.Collect(d.Schema, sample))
+		if err != nil {
+			return err
+		}
+		if label.Kind == schemas.Numeric {
+			shift, scale = d.Statistics.TargetScale()
+		}
+	}
+	targets := make([]float32, len(y))
+	for i, v := range y {
+		targets[i] = float32((v - shift) / scale)
+	}
+	d.Train.Y, d.Test.Y, d.arrayLabels = targets[:n:n], targets[n:], y
+	return nil
+}
+
+// parseLabels returns the training labels followed by the test labels, and their column.
+func (a *arrayLoader) parseLabels() (y []float64, c schemas.Column, err error) {
+	c = schemas.Column{Name: cmp.Or(a.settings.Label, "label"), Kind: schemas.Category, Required: true}
+	var texts []string
+	for _, e := range slices.Concat(a.train, a.test) {
+		texts = append(texts, e.Labels[e.index])
+	}
+	indices, names := enumerate(texts, strings.Compare)
+	stored, whole := a.first.LabelType, true
+	for i, text := range texts {
+		v := float64(indices[i])
+		if stored != arrays.Strings {
+			v, err = strconv.ParseFloat(text, 64)
+		}
+		if err != nil || math.IsInf(v, 0) {
+			return nil, c, fmt.Errorf("a label is %.40q; expected a finite number", text)
+		}
+		y, whole = append(y, v), whole && v == math.Trunc(v)
+	}
+	low, high := slices.Min(y), slices.Max(y)
+	switch {
+	case low == high:
+		return nil, c, fmt.Errorf("every label is %.40q; expected at least two values", names[0])
+	case stored == arrays.Floats && !(whole && low == 0 && high == float64(len(names)-1)):
+		c.Kind, c.Min, c.Max = schemas.Numeric, low, high
+		if whole {
+			a.warn("the labels are floats, so the task is regression; store classes as integers")
+		}
+	case low < 0 || high >= maxClasses:
+		return nil, c, fmt.Errorf("the labels range from %.0f to %.0f; number classes from 0 to at most "+
+			"%d, remove unlabelled examples, or store regression targets as floats", low, high,
+			maxClasses-1)
+	case stored == arrays.Strings:
+		c.Categories = names
+	default:
+		for class := range int(high) + 1 {
+			c.Categories = append(c.Categories, strconv.Itoa(class))
+		}
+	}
+	return y, c, nil
+}
+
+// arraySchema returns a schema whose features are exactly the data set's inputs. It returns nil if
+// there is none, as for normalised images.
+func (d *Dataset) arraySchema(label schemas.Column) *schemas.Schema {
+	s := &schemas.Schema{Name: arraysName, Unit: "example", Label: label.Name}
+	inputs := schemas.InputsStandard
+	switch shape := d.Train.Input; {
+	case len(shape) == 1 && shape[0] < schemas.MaxColumns:
+		s.Columns, inputs = featureColumns(shape[0], d.Train.X, d.Test.X), schemas.InputsRaw
+	case len(shape) == 3 && within(d.Train.X, 0, 1):
+		s.Image = shape
+		s.Columns = []schemas.Column{{Name: "image", Kind: schemas.Image, Shape: shape, Required: true}}
+	}
+	s.Columns = append(s.Columns, label)
+	if s.Validate() != nil {
+		return nil
+	}
+	view, _ := s.WithInputs(inputs) // nil after an error
+	return view
+}
+
+// featureColumns returns the columns x0, x1 and so on, with the ranges that the matrices have.
+func featureColumns(width int, matrices ...[]float32) (columns []schemas.Column) {
+	low, high := slices.Clone(matrices[0][:width]), slices.Clone(matrices[0][:width])
+	for _, x := range matrices {
+		for row := range slices.Chunk(x, width) {
+			for k, v := range row {
+				low[k], high[k] = min(low[k], v), max(high[k], v)
+			}
+		}
+	}
+	for k := range width {
+		c := schemas.Column{Name: "x" + strconv.Itoa(k), Kind: schemas.Numeric, Min: float64(low[k]),
+			Max: float64(high[k])}
+		if c.Min == c.Max {
+			c.Max++
+		}
+		columns = append(columns, c)
+	}
+	return columns
+}
+
+// arrayRows converts every step-th example to a row of a schema from arraySchema. Images are left
+// black, because they have no statistics.
+func arrayRows(s *schemas.Schema, set *datasets.Set, y []float64, step int) (rows []schemas.Row) {
+	n, width := set.Values(), s.Values()
+	for i := 0; i < len(y); i += step {
+		row := make(schemas.Row, width)
+		for k := 0; k < n && s.Image == nil; k++ {
+			row[k] = float64(set.X[i*n+k])
+		}
+		row[width-1] = y[i]
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// arraysWithInputs implements WithInputs for arrays. Their standard inputs are the stored values.
+// Other encodings, such as the bins of trees, are computed from rows.
+func (d *Dataset) arraysWithInputs(view *schemas.Schema) (*Dataset, error) {
+	if view.Image != nil || view.Inputs() == schemas.InputsStandard || schemas.IsRaw(view) {
+		return d, nil
+	}
+	e, n := *d, d.Train.Len()
+	e.TrainRows = arrayRows(view, &d.Train, d.arrayLabels[:n], 1)
+	e.TestRows, e.arrayLabels = arrayRows(view, &d.Test, d.arrayLabels[n:], 1), nil
+	return e.withFeatures(view)
+}
