@@ -28,6 +28,7 @@ import (
 func (a *asyncEngine) receive(f *asyncTask) error {
 	t := a.trial
 	t.saturated.Add(int64(f.saturated))
+	t.trainers.count(t.trainers.reportOf(f.name))
 	a.arrived = append(a.arrived, f)
 	if together := t.attack != nil || t.algorithm.Each(); together &&
 		len(a.arrived) < a.strategy.Buffer() {

@@ -36,17 +36,20 @@ func numChunks(n int) int { return (n + evalChunkSize - 1) / evalChunkSize }
 
 // evaluate evaluates a round's model on the test set, in parallel.
 func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Measured, error) {
+	t.evaluated = round
 	if t.exp.usesTrainerData() {
 		return t.evaluateTrainerData(ctx, round, params)
 	}
-	set, network := &t.data.Test, t.algorithm.Network
+	set, network, evalTask := &t.data.Test, t.algorithm.Network, t.task()
 	p := t.predictor(ctx, params, serverIndex)
 	n, classes := set.Len(), network.Outputs()/max(set.Targets, 1)
 	parts, out := make([]Measured, numChunks(n)), make([]float32, len(set.Y)*classes)
 	t.forEachChunk(n, func(i, from, to int) {
 		mine := out[from*network.Outputs() : to*network.Outputs()]
-		p.Predict(t.data.TestFeatures(from, to), mine)
+		x := t.data.TestFeatures(from, to)
+		p.Predict(x, mine)
 		parts[i] = t.score(mine, classes, set.Y[from*set.Targets:to*set.Targets])
+		task.Outputs(evalTask, predicted{}).Predict(x, mine)
 	})
 	var sum Measured
 	for _, m := range parts {
@@ -55,7 +58,13 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 	}
 	targets := float64(len(set.Y))
 	m := Measured{Accuracy: sum.Accuracy / targets, Loss: sum.Loss / targets}
-	if scores := model.Scores(out, classes); scores != nil && set.Targets == 1 &&
+	var metrics map[string]float64
+	if evalTask != nil && checkLoss(m) == nil {
+		metrics = t.taskMetrics(evalTask, out)
+	}
+	if auc, ok := metrics["auc"]; ok {
+		m.AUC = &auc
+	} else if scores := model.Scores(out, classes); scores != nil && set.Targets == 1 &&
 		t.data.LabelKind() != schemas.Numeric {
 		if auc, err := model.AUC(scores, set.Y); err == nil {
 			// If the test set lacks one of the classes, the AUC is undefined and stays nil.
@@ -65,9 +74,22 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 	if a, ok := t.attack.(attack.Triggered); ok {
 		success := t.backdoorSuccess(p, a, classes)
 		m.Backdoor = &success
+		t.recordMetric("backdoor", success)
 	}
-	return m, p.Err()
+	if err := p.Err(); err != nil {
+		return m, err
+	}
+	for _, inMeasured := range []string{"accuracy", "auc", "log_loss"} {
+		delete(metrics, inMeasured)
+	}
+	t.recordRoundMetrics(metrics)
+	return m, t.runEvaluator(ctx, round, params)
 }
+
+// predicted is a predictor for outputs that have already been computed.
+type predicted struct{}
+
+func (predicted) Predict(_, _ []float32) {}
 
 // task returns the model's prediction task. It returns nil for sequence models, and for models
 // without a schema that are not classifiers.
@@ -102,13 +124,21 @@ func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
 		task.Outputs(evalTask, p).Predict(t.data.TestFeatures(from, to),
 			out[from*network.Outputs():to*network.Outputs()])
 	}
+	if err := p.Err(); err != nil {
+		return nil, err
+	}
+	return t.taskMetrics(evalTask, out), nil
+}
+
+// taskMetrics returns the task's metrics for the outputs on the test set. It modifies out.
+func (t *trial) taskMetrics(evalTask task.Task, out []float32) map[string]float64 {
+	set := &t.data.Test
 	task.LeaveOut(out, task.RuledOut(evalTask, t.data.TestHas))
 	values, err := evalTask.Score(out, set.Y)
-	if err != nil || p.Err() != nil {
+	if err != nil {
 		// Scoring fails if the model's outputs are not finite. That problem was already reported
-		// during training, so omit the metrics and return only the predictor's error, if there is
-		// one.
-		return nil, p.Err()
+		// during training, so omit the metrics.
+		return nil
 	}
 	all := map[string]float64{}
 	for _, v := range values {
@@ -120,7 +150,7 @@ func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
 	if mean, ok := meanOverOwners(evalTask, out, set.Y, t.data.TestOwners); ok {
 		all[evalTask.Figures()[0].Key+"_mean_over_owners"] = mean
 	}
-	return all, nil
+	return all
 }
 
 // meanOverOwners computes the task's primary metric separately for each row owner, and returns the

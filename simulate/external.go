@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,7 +16,6 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/trainer"
-	"choir.example/internal/job/trainermetrics"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node"
@@ -37,44 +37,13 @@ type trainerPool struct {
 
 	statesLost bool // true if the run was resumed without the nodes' trainer states
 
-	evaluated []trainermetrics.Metric // metrics from the last evaluation
-	mu        sync.Mutex              // guards the fields below
-	states    nodeStates
-	round     uint64
-	trained   map[string][]trainermetrics.Metric // training metrics of the latest round, by node name
-}
+	// mean custom metrics of the last evaluation and of the last round that had updates
+	evaluated, trained map[string]float64
 
-// recordMetrics records a node's training metrics. Only the latest round's metrics are kept.
-func (p *trainerPool) recordMetrics(who trainer.Caller, metrics []trainermetrics.Metric) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if who.Round > p.round || p.trained == nil {
-		p.round, p.trained = who.Round, map[string][]trainermetrics.Metric{}
-	}
-	if who.Round == p.round {
-		p.trained[who.Node] = metrics
-	}
-}
-
-// addMetricsTo adds the trainer's custom metrics to a result. Call it after the last round.
-func (p *trainerPool) addMetricsTo(r *Result) {
-	if p == nil {
-		return
-	}
-	sum := p.evaluated
-	for _, metrics := range p.trained {
-		sum = trainermetrics.Accumulate(sum, metrics, 1)
-	}
-	r.Metrics = map[string]float64{}
-	for _, m := range sum {
-		r.Metrics[m.Name] = float64(m.Millionths()) / 1e6
-	}
-	for _, program := range p.programs {
-		if note := program.Dropped(); note != "" {
-			r.Notes = append(r.Notes, note)
-			break
-		}
-	}
+	mu      sync.Mutex // guards the fields below
+	states  nodeStates
+	latest  map[string]trainer.ExactMetrics // metrics of each node's latest training, by node name
+	counted []trainer.ExactMetrics          // metrics of the current round's updates
 }
 
 // usesTrainerData reports whether the trainer supplies its own data, which it does if the
@@ -231,32 +200,13 @@ func (t *trial) predictor(ctx context.Context, params []float32, node int) *task
 		return &task.Asking{Ask: func(x, out []float32) error { p.Predict(x, out); return nil }}
 	}
 	var turn atomic.Int32
+	turn.Store(int32(max(node, 0))) // spreads the nodes over the processes
+	round := uint64(cmp.Or(t.evaluated, t.result.Rounds))
 	return &task.Asking{Ask: func(x, out []float32) error {
 		program := t.trainers.program(int(turn.Add(1)) % t.cfg.Workers)
-		return t.withSession(program, params, node, 0,
+		return t.withSession(program, params, node, round,
 			func(s *trainer.Session) error { return s.Predict(ctx, x, out) })
 	}}
-}
-
-// evaluateTrainerData has the trainer evaluate a round's model on each node's data, and combines
-// the results.
-func (t *trial) evaluateTrainerData(
-	ctx context.Context, round int, params []float32,
-) (Measured, error) {
-	var sum model.Evaluation
-	for node := range t.names {
-		err := t.withSession(t.trainers.program(0), params, node, uint64(round),
-			func(s *trainer.Session) error {
-				e, err := s.Evaluate(ctx)
-				sum.Add(e)
-				return err
-			})
-		if err != nil {
-			return Measured{}, err
-		}
-	}
-	t.trainers.evaluated = sum.Reported
-	return Measured{Accuracy: sum.Accuracy(), Loss: sum.MeanLoss()}, nil
 }
 
 // lacksCorrectCounts reports whether the accuracy is 0 in every evaluation, which suggests that the

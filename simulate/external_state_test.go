@@ -27,6 +27,7 @@ import choir
 def train(model, rows, task):
     model["count"][0] += 1
     model["w"][0] += model["count"][0] / 100
+    task.metrics["count"] = model["count"][0] + task.node_settings["partition-id"]
     return 1
 @choir.evaluator
 def evaluate(model, task):
@@ -179,6 +180,11 @@ func TestSystemResumeKeepsPersonalTensors(t *testing.T) {
 	resumes := func() {
 		got := resultOf(t, x, cfg)
 		checkCounted(t, got)
+		for i, d := range got.Details {
+			if d.Metrics["train.count"] != float64(i+2) {
+				t.Errorf("a node's training metrics were lost: %+v", d)
+			}
+		}
 		if got.ModelDigest != want {
 			t.Errorf("model %s, want %s", got.ModelDigest, want)
 		}

@@ -3,20 +3,24 @@ package simulate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval"
+	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/simulate/federation"
 
 	"golang.org/x/sync/errgroup"
 )
 
-// PersonalSettings configure the evaluation of each node on its own examples after the last round.
+// PersonalSettings configure the evaluation of each node on its own examples. It takes place in
+// each evaluated round.
 type PersonalSettings struct {
 	// Fraction of each node's examples that is held out for evaluation. 0 disables this evaluation.
 	Holdout float64 `json:"holdout,omitempty" yaml:"holdout"`
@@ -48,19 +52,65 @@ func spreadOf(values []float64) Spread {
 	return Spread{Mean: mean, Deviation: stdDev, Worst: slices.Min(values)}
 }
 
-// evaluatePersonal evaluates every node on its held-out examples, if the experiment has any.
+// hasPersonalLayers reports whether each node keeps a part of the model to itself.
+func (t *trial) hasPersonalLayers() bool {
+	_, personal := t.algorithm.Strategy.(fedavg.Personal)
+	return personal || t.trainers != nil && len(t.trainers.initialParams.External.Personal) > 0
+}
+
+// evaluateOwnModels records the current round's metrics of the nodes' own models, if they have any.
+func (t *trial) evaluateOwnModels(ctx context.Context) error {
+	const unused = "these metrics are for the federated model without the personal layers, which " +
+		"no node uses; to evaluate the nodes' own models, "
+	switch {
+	case t.holdout == nil && !t.hasPersonalLayers():
+	case t.result.Fidelity != Math:
+		t.warn(unused + "use the math fidelity")
+	case t.holdout == nil && t.exp.usesTrainerData():
+		// The trainer's evaluation has already used the personal tensors.
+	case t.holdout == nil && t.data.Test.Targets != 1:
+		t.warn(unused + "set evaluation.personal.holdout")
+	default:
+		t.result.Personal = nil
+		err := t.engine.measurePersonal(ctx)
+		if !errors.Is(err, model.ErrDiverged) {
+			return err
+		}
+		// Fine-tuning does not affect the federated model, so training can continue.
+		t.warn("personal models were not evaluated, because fine-tuning diverged")
+	}
+	return nil
+}
+
+// evaluatePersonal sets Result.Personal for the final model, unless its round has already done so.
 func (e *syncEngine) evaluatePersonal(ctx context.Context) error {
-	held := e.trial.holdout
-	if held == nil {
+	r := e.trial.result
+	if e.trial.holdout == nil || r.Personal != nil && cmp.Or(r.ReleasedRound, r.Rounds) == r.Rounds {
 		return nil
 	}
-	global, own := make([]float64, len(held)), make([]float64, len(held))
+	return e.measurePersonal(ctx)
+}
+
+// nodeScore holds the results of one node on its held-out or test examples.
+type nodeScore struct {
+	labels, global, own float64          // numbers of labels and of each model's correct predictions
+	regression          model.Evaluation // results of the own model, if the label is numeric
+}
+
+// measurePersonal evaluates every node on its held-out examples. If the experiment holds none out,
+// each node gets the test examples that resemble its training examples.
+func (e *syncEngine) measurePersonal(ctx context.Context) error {
+	examples := e.trial.holdout
+	if examples == nil {
+		examples = e.trial.testExamplesOfNodes()
+	}
+	scores := make([]nodeScore, len(examples))
 	var next atomic.Int64
 	g, ctx := errgroup.WithContext(ctx)
 	for _, w := range e.workers {
 		g.Go(func() (err error) {
-			for i := next.Add(1) - 1; i < int64(len(held)); i = next.Add(1) - 1 {
-				if global[i], own[i], err = w.evaluatePersonal(ctx, e, int(i)); err != nil {
+			for i := next.Add(1) - 1; i < int64(len(scores)); i = next.Add(1) - 1 {
+				if scores[i], err = w.evaluatePersonal(ctx, e, int(i), examples[i]); err != nil {
 					return fmt.Errorf("personal accuracy of %s: %w", federation.NodeName(int(i)), err)
 				}
 			}
@@ -70,29 +120,69 @@ func (e *syncEngine) evaluatePersonal(ctx context.Context) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	var both [2][]float64
-	for i, examples := range held {
-		if len(examples) > 0 {
-			both[0], both[1] = append(both[0], global[i]), append(both[1], own[i])
+	return e.trial.recordScores(scores)
+}
+
+// testExamplesOfNodes divides the indices of the test examples among the nodes.
+func (t *trial) testExamplesOfNodes() [][]int32 {
+	byNode := make([][]int32, len(t.parts))
+	for i, node := range t.nodesOf(t.data.Test.Y, t.data.TestOwners) {
+		if t.distorter != nil {
+			node = i % len(t.parts) // see distortTest
+		}
+		byNode[node] = append(byNode[node], int32(i))
+	}
+	return byNode
+}
+
+// recordScores summarises the nodes' results.
+func (t *trial) recordScores(scores []nodeScore) error {
+	var global, own []float64
+	var sum nodeScore
+	for _, s := range scores {
+		if s.labels > 0 {
+			global, own = append(global, s.global/s.labels), append(own, s.own/s.labels)
+			sum.labels, sum.own = sum.labels+s.labels, sum.own+s.own
+			sum.regression.Add(s.regression)
 		}
 	}
-	if len(both[0]) == 0 {
+	if own == nil {
 		return fmt.Errorf("cannot measure personal accuracy: no node has at least two examples, one " +
 			"for training and one for evaluation")
 	}
-	e.trial.result.Personal = &Personal{Nodes: len(both[0]), Global: spreadOf(both[0]),
-		Own: spreadOf(both[1])}
+	p := &Personal{Nodes: len(own), Global: spreadOf(global), Own: spreadOf(own)}
+	if t.holdout != nil {
+		t.result.Personal = p
+	}
+	switch {
+	case sum.regression.Examples > 0:
+		if v := task.Values(t.task(), &sum.regression); v != nil && v[0] != task.Unknown {
+			t.recordMetric("personal."+t.task().Figures()[0].Key, float64(v[0])/1e6)
+		}
+	case t.holdout != nil:
+		t.recordPersonal(p.Own.Mean, p.Own)
+		t.recordMetric("personal.global_accuracy", p.Global.Mean)
+	default:
+		// Weight all test examples equally, so that the result is comparable with a test accuracy.
+		t.recordPersonal(sum.own/sum.labels, p.Own)
+	}
 	return nil
 }
 
-// evaluatePersonal returns the accuracy of the federated model and of the node's personal model on
-// the node's held-out examples.
+// recordPersonal records the accuracy of the nodes' own models, and its spread over the nodes.
+func (t *trial) recordPersonal(accuracy float64, s Spread) {
+	t.recordRoundMetrics(map[string]float64{"personal.accuracy": accuracy,
+		"personal.deviation": s.Deviation, "personal.worst": s.Worst})
+}
+
+// evaluatePersonal evaluates a node's personal model on its held-out or test examples. On held-out
+// examples, it also evaluates the federated model.
 func (w *worker) evaluatePersonal(
-	ctx context.Context, e *syncEngine, node int,
-) (global, own float64, err error) {
+	ctx context.Context, e *syncEngine, node int, examples []int32,
+) (s nodeScore, err error) {
 	t := w.trial
-	if len(t.holdout[node]) == 0 {
-		return 0, 0, nil
+	if len(examples) == 0 {
+		return s, nil
 	}
 	w.loadExamples("train", node, t.parts[node])
 	// Adapt the global parameters to this node. Skip this for an external model, because its
@@ -104,16 +194,31 @@ func (w *worker) evaluatePersonal(
 			Y: w.y, Source: w.source,
 			Seed: seeds.Derive("choir/personal/v1", t.cfg.Seed, federation.NodeName(node), 0),
 		}, t.exp.Evaluation.Personal.Epochs); err != nil {
-			return 0, 0, err
+			return s, err
 		}
 	}
-	w.loadExamples("held", node, t.holdout[node])
-	accuracy := func(p task.Predictor) float64 {
-		classes := t.algorithm.Network.Outputs() / max(t.data.Train.Targets, 1)
-		out := make([]float32, len(w.y)*classes)
-		p.Predict(w.x, out)
-		return t.score(out, classes, w.y).Accuracy / float64(len(w.y))
+	if t.holdout != nil {
+		w.loadExamples("held", node, examples)
+	} else {
+		w.x, w.y = w.x[:0], w.y[:0]
+		for _, i := range examples {
+			w.x = append(w.x, t.data.TestFeatures(int(i), int(i)+1)...)
+			w.y = append(w.y, t.data.Test.Y[i])
+		}
 	}
-	shared, mine := t.predictor(ctx, e.global, serverIndex), t.predictor(ctx, params, node)
-	return accuracy(shared), accuracy(mine), cmp.Or(shared.Err(), mine.Err())
+	classes := t.algorithm.Network.Outputs() / max(t.data.Train.Targets, 1)
+	out := make([]float32, len(w.y)*classes)
+	correct := func(p *task.Asking) float64 {
+		p.Predict(w.x, out)
+		err = cmp.Or(err, p.Err())
+		return t.score(out, classes, w.y).Accuracy
+	}
+	if t.holdout != nil {
+		s.global = correct(t.predictor(ctx, e.global, serverIndex))
+	}
+	s.labels, s.own = float64(len(w.y)), correct(t.predictor(ctx, params, node))
+	if t.data.LabelKind() == schemas.Numeric {
+		s.regression = t.task().Measure(out, w.y)
+	}
+	return s, err
 }

@@ -39,6 +39,9 @@ type Result struct {
 	// names have the prefix "train.".
 	Metrics map[string]float64 `json:"metrics,omitempty"`
 
+	// Details has an entry for each round with further metrics or with warnings.
+	Details []RoundDetails `json:"details,omitempty"`
+
 	Privacy *PrivacySpent `json:"privacy,omitempty"` // nil unless the experiment is private
 
 	// ServerDiverged is true if the run diverged while the updates were being combined into the new

@@ -112,6 +112,9 @@ type Point struct {
 
 	Groups        int // number of secure aggregation groups formed
 	GroupsCounted int // number of groups that were unmasked
+
+	Saturated int64         // number of update coordinates that were clipped to compression.range
+	Details   *RoundDetails // read-only; nil if the round has no further metrics or warnings
 }
 
 // Check returns the error that Run would return before the first round. It reads the data with
@@ -157,7 +160,8 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	}
 	if !x.usesTrainerData() {
 		r.Figures, err = t.finalMetrics(ctx)
-		r.Chance = t.atChanceLevel(r.Figures)
+		// With personal layers, no node uses the federated model as it is.
+		r.Chance = !t.hasPersonalLayers() && t.atChanceLevel(r.Figures)
 	}
 	if r.Figures != nil {
 		r.Decides = t.task().Figures()[0].Key
@@ -210,6 +214,7 @@ func (t *trial) finishRound(
 	ctx context.Context, round, counted int, params []float32,
 ) (reached bool, err error) {
 	p := t.point(round, counted)
+	t.evaluated = round
 	stalled, err := t.compareRound(ctx, round, params)
 	if err != nil {
 		return false, err
@@ -221,7 +226,12 @@ func (t *trial) finishRound(
 		if err := cmp.Or(err, checkLoss(m)); err != nil {
 			return false, &roundError{round, err}
 		}
+		if err := t.evaluateOwnModels(ctx); err != nil {
+			return false, &roundError{round, err}
+		}
 	}
+	t.recordTraining()
+	t.finishDetails(&p)
 	// Keep the parameters, but compute their digest only if this round's result is reported or
 	// saved. Hashing a large model can take longer than the round itself.
 	t.lastModel = params
@@ -230,7 +240,7 @@ func (t *trial) finishRound(
 	}
 	r := t.result
 	r.VirtualSeconds, r.BytesUp, r.BytesDown = p.Seconds, r.BytesUp+p.Sent, r.BytesDown+p.Received
-	r.Rounds, r.ModelDigest, r.Saturated = round, p.Digest, r.Saturated+t.saturated.Swap(0)
+	r.Rounds, r.ModelDigest, r.Saturated = round, p.Digest, r.Saturated+p.Saturated
 	r.Groups.add(p)
 	if p.Skipped != "" {
 		r.Skipped = append(r.Skipped, SkippedRound{round, p.Skipped})
@@ -255,7 +265,7 @@ func (t *trial) point(round, counted int) Point {
 		Round: round, Accuracy: math.NaN(), Loss: math.NaN(), Counted: counted,
 		Dropped: a.dropped, Late: a.late, Skipped: a.skipped, Seconds: a.seconds,
 		Sent: t.sent.Swap(0) + a.lateBytes, Received: a.received,
-		Groups: a.groups, GroupsCounted: a.groupsCounted,
+		Groups: a.groups, GroupsCounted: a.groupsCounted, Saturated: t.saturated.Swap(0),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 
+	"choir.example/internal/job/trainer"
 	"choir.example/simulate/federation"
 )
 
@@ -18,6 +19,8 @@ type sentUpdate struct {
 	Node      string `json:"node"`
 	Bytes     int64  `json:"bytes"`     // size of the payload
 	Saturated int64  `json:"saturated"` // number of coordinates outside the quantisation range
+
+	Trained trainer.ExactMetrics `json:"trained,omitzero"` // an external trainer's metrics
 }
 
 // sentLog records the updates that nodes have sent in rounds that are still open, so that a resumed
@@ -98,6 +101,16 @@ func (l *sentLog) nodes(round int) map[string]bool {
 	all := map[string]bool{}
 	for node := range l.rounds[round] {
 		all[node] = true
+	}
+	return all
+}
+
+// reports returns the training metrics of a round's counted updates.
+func (l *sentLog) reports(round int, counted []participant) (all []trainer.ExactMetrics) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range counted {
+		all = append(all, l.rounds[round][p.name].Trained)
 	}
 	return all
 }

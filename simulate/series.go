@@ -8,8 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 )
 
 // pointJSON is the JSON form of a Point. It omits metrics that were not evaluated, because JSON has
@@ -30,6 +33,18 @@ type pointJSON struct {
 
 	Groups        int `json:"groups,omitempty"`
 	GroupsCounted int `json:"groups_counted,omitempty"`
+
+	Saturated int64              `json:"saturated,omitempty"`
+	Metrics   map[string]float64 `json:"metrics,omitempty"`
+	Warnings  []string           `json:"warnings,omitempty"`
+}
+
+// details returns the round's details, which may be empty.
+func (p Point) details() RoundDetails {
+	if p.Details == nil {
+		return RoundDetails{}
+	}
+	return *p.Details
 }
 
 // MarshalJSON encodes a point as a JSON object, omitting metrics that were not evaluated.
@@ -37,7 +52,8 @@ func (p Point) MarshalJSON() ([]byte, error) {
 	l := pointJSON{
 		Round: p.Round, Digest: p.Digest, Counted: p.Counted, Dropped: p.Dropped, Late: p.Late,
 		Skipped: p.Skipped, Seconds: p.Seconds, Sent: p.Sent, Received: p.Received, AUC: p.AUC,
-		Groups: p.Groups, GroupsCounted: p.GroupsCounted,
+		Groups: p.Groups, GroupsCounted: p.GroupsCounted, Saturated: p.Saturated,
+		Metrics: p.details().Metrics, Warnings: p.details().Warnings,
 	}
 	if !math.IsNaN(p.Accuracy) {
 		l.Accuracy, l.Loss = &p.Accuracy, &p.Loss
@@ -55,7 +71,10 @@ func (p *Point) UnmarshalJSON(b []byte) error {
 		Round: l.Round, Accuracy: math.NaN(), Loss: math.NaN(), Digest: l.Digest, Counted: l.Counted,
 		Dropped: l.Dropped, Late: l.Late,
 		Skipped: l.Skipped, Seconds: l.Seconds, Sent: l.Sent, Received: l.Received, AUC: l.AUC,
-		Groups: l.Groups, GroupsCounted: l.GroupsCounted,
+		Groups: l.Groups, GroupsCounted: l.GroupsCounted, Saturated: l.Saturated,
+	}
+	if l.Metrics != nil || l.Warnings != nil {
+		p.Details = &RoundDetails{l.Round, l.Metrics, l.Warnings}
 	}
 	if l.Accuracy != nil && l.Loss != nil {
 		p.Accuracy, p.Loss = *l.Accuracy, *l.Loss
@@ -99,11 +118,20 @@ func ReadJSONLines(r io.Reader, name string) (points []Point, err error) {
 	return points, nil
 }
 
-// WriteCSV writes points as CSV with a header row. Metrics that were not evaluated are left empty.
+// pointColumns are the columns that WriteCSV always writes.
+var pointColumns = []string{"round", "accuracy", "loss", "model_digest", "updates", "dropped",
+	"late", "skipped", "virtual_seconds", "sent_bytes", "received_bytes", "auc", "saturated",
+	"warnings"}
+
+// WriteCSV writes points as CSV with a header row. The metrics in Point.Details come last, sorted
+// by name. Metrics that were not evaluated are left empty.
 func WriteCSV(w io.Writer, points []Point) error {
-	c := csv.NewWriter(w)
-	rows := [][]string{{"round", "accuracy", "loss", "model_digest", "updates", "dropped", "late",
-		"skipped", "virtual_seconds", "sent_bytes", "received_bytes", "auc"}}
+	c, all := csv.NewWriter(w), map[string]float64{}
+	for _, p := range points {
+		maps.Copy(all, p.details().Metrics)
+	}
+	names := slices.Sorted(maps.Keys(all))
+	rows := [][]string{slices.Concat(pointColumns, names)}
 	number := func(v float64) string {
 		if math.IsNaN(v) {
 			return ""
@@ -115,11 +143,20 @@ func WriteCSV(w io.Writer, points []Point) error {
 		if p.AUC != nil {
 			auc = number(*p.AUC)
 		}
-		rows = append(rows, []string{
+		row := []string{
 			strconv.Itoa(p.Round), number(p.Accuracy), number(p.Loss), p.Digest, strconv.Itoa(p.Counted),
 			strconv.Itoa(p.Dropped), strconv.Itoa(p.Late),
 			p.Skipped, number(p.Seconds), fmt.Sprint(p.Sent), fmt.Sprint(p.Received), auc,
-		})
+			fmt.Sprint(p.Saturated), strings.Join(p.details().Warnings, " | "),
+		}
+		for _, name := range names {
+			v, ok := p.details().Metrics[name]
+			if !ok {
+				v = math.NaN()
+			}
+			row = append(row, number(v))
+		}
+		rows = append(rows, row)
 	}
 	if err := c.WriteAll(rows); err != nil {
 		return fmt.Errorf("write rounds: %w", err)

@@ -174,9 +174,15 @@ func (e *syncEngine) endStrategyRound(ctx context.Context) error {
 	if t.strategy == nil {
 		return nil
 	}
-	_, err := t.strategy.program.Report(ctx)
+	report, err := t.strategy.program.Report(ctx)
 	if err != nil {
 		return err
+	}
+	for name, value := range report.Metrics {
+		t.recordMetric("server."+name, value)
+	}
+	for _, text := range report.Warnings {
+		t.warn(text)
 	}
 	if t.cfg.Keep == nil {
 		return nil

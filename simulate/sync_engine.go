@@ -94,6 +94,7 @@ func newSyncEngine(t *trial) (*syncEngine, error) {
 		}
 		e.workers = append(e.workers, w)
 	}
+	t.engine = e
 	return e, nil
 }
 
@@ -297,6 +298,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		if !p.lost {
 			m.stagedStates.put(p.node, w.client.Memory())
 			w.trial.saturated.Add(int64(w.client.Saturated()))
+			w.trial.trainers.count(w.trial.trainers.reportOf(p.name))
 		}
 		if m.updates != nil {
 			m.updates[i] = fedavg.Named{Node: p.name, Update: u.Clone()}

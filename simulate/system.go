@@ -411,6 +411,7 @@ func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blo
 	if err != nil {
 		return fmt.Errorf("round %d: %w", r.Round, err)
 	}
+	t.trainers.count(s.testbed.sent.reports(round, plan.counted())...)
 	sent, saturated, err := s.testbed.sent.finishRound(round, plan.counted())
 	if err != nil {
 		return fmt.Errorf("round %d: %w", r.Round, err)

@@ -186,7 +186,8 @@ func (b *testbed) sending(name string, round uint64, payload []byte) {
 	b.mu.Lock()
 	saturated := b.saturated[name]
 	b.mu.Unlock()
-	b.sent.add(sentUpdate{int(round), name, int64(len(payload)), saturated})
+	b.sent.add(sentUpdate{int(round), name, int64(len(payload)), saturated,
+		b.trial.trainers.reportOf(name)})
 	b.mu.Lock()
 	c := b.rounds[int(round)]
 	b.mu.Unlock()

@@ -78,6 +78,10 @@ type trial struct {
 	sent       atomic.Int64 // total size of the updates, in bytes
 	saturated  atomic.Int64 // number of update coordinates outside the quantisation range
 	overflowed bool         // true if a masked sum overflowed, which voids the round
+
+	details   RoundDetails // metrics and warnings of the current round
+	evaluated int          // round whose model is being evaluated
+	engine    *syncEngine  // holds the nodes' personal layers; nil with the System fidelity
 }
 
 // newEmptyTrial returns a trial without loading any data or checking any settings.

@@ -1150,7 +1150,7 @@ def _hello(request):
         os.dup2(log, 1)
         os.dup2(log, 2)
         sys.stdout = sys.stderr = open(log, "w", buffering=1, errors="replace")
-    return {"protocol": PROTOCOL, "user": os.getuid(), "texts": True}
+    return {"protocol": PROTOCOL, "user": os.getuid(), "texts": True, "evaluator": "evaluate" in _given}
 
 
 def _load(adapter, task, personal):
@@ -1175,7 +1175,7 @@ def _train(adapter, file, rows, task):
     own = rows is None or isinstance(adapter, _Flower)
     steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
     reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
-             "corrected": task.corrected, "metrics": _numbers(task.metrics)}
+             "corrected": task.corrected, **_metrics(task)}
     return reply, b"".join([*map(file.bytes, file.personal), adapter.state])
 
 
@@ -1184,21 +1184,28 @@ def _evaluate(adapter, file, rows, task):
     if not math.isfinite(loss):
         raise ValueError(f"the loss is {loss}; expected a finite number")
     return {"examples": int(examples), "correct": int(correct or 0), "loss": float(loss),
-            "metrics": _numbers(task.metrics)}, b""
+            **_metrics(task)}, b""
 
 
-def _numbers(metrics):
+def _metrics(task):
+    dropped = []
+    return {"metrics": _numbers(task.metrics, dropped), "dropped": dropped[:_METRICS]}
+
+
+def _numbers(metrics, dropped):
     """Returns the metrics that are finite numbers. A list's are named NAME.0, NAME.1, …."""
     numbers = {}
     for name, value in (metrics or {}).items():
         value = value.tolist() if hasattr(value, "tolist") else value
         if isinstance(value, (list, tuple)):
-            numbers.update(_numbers({f"{name}.{i}": v for i, v in enumerate(value[:_METRICS])}))
+            numbers.update(_numbers({f"{name}.{i}": v for i, v in enumerate(value[:_METRICS + 1])}, dropped))
         elif isinstance(value, (int, float)) and math.isfinite(value):
             numbers[str(name)[:200]] = float(value)
         else:
             _warn(f"metric {name} was skipped: {value!r:.40} is not a finite number")
+            dropped.append(str(name)[:50])
     if len(numbers) > _METRICS:
+        dropped.extend(name[:50] for name in list(numbers)[_METRICS:])
         _warn(f"only the first {_METRICS} metrics are sent")
     return dict(list(numbers.items())[:_METRICS])
 

@@ -66,8 +66,12 @@ func (r *Report) Crosses() (all []*Cross) {
 
 // Grids renders the tables from Crosses as SVG heat maps.
 func (r *Report) Grids() (all []Figure) {
+	what := ": accuracy"
+	if r.PersonalNote() != "" {
+		what += " of the nodes' own models"
+	}
 	for _, c := range r.Crosses() {
-		g := plot.Grid{Title: c.Title + ": accuracy", XLabel: c.ColumnKey, YLabel: c.RowKey,
+		g := plot.Grid{Title: c.Title + what, XLabel: c.ColumnKey, YLabel: c.RowKey,
 			Columns: c.Columns, Rows: c.Rows, Format: format.Metric}
 		for _, row := range c.Cells {
 			var values []float64
@@ -114,7 +118,7 @@ func (s *Setup) headlineAccuracy() (found Spread, published string) {
 			return s.spreadOf(func(r *Run) (float64, bool) { return e.Found(r.Result) }), cellText(e.Value)
 		}
 	}
-	return s.Accuracy(), ""
+	return s.usedAccuracy(), ""
 }
 
 // finish sorts the rows and columns, fills in missing cells, and computes the shading.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
@@ -54,24 +55,22 @@ func (r *Report) panels() (all []panel) {
 // Figures returns charts with the learning curves of all setups.
 func (r *Report) Figures() (all []Figure) {
 	seen := map[string]int{}
-	onlyLoss := r.OnlyLoss()
-	if !r.Classifies() && !onlyLoss {
-		return nil
-	}
+	classifies, onlyLoss := r.Classifies(), r.OnlyLoss()
 	for _, p := range r.panels() {
 		file := fileName(p.title)
 		if seen[file]++; seen[file] > 1 {
 			file += fmt.Sprintf("-%d", seen[file])
 		}
-		accuracy, loss := p.chart("accuracy", "round", accuracyOf), p.chart("loss", "round", lossOf)
-		if onlyLoss {
-			all = append(all, Figure{file + "-loss", loss.SVG(), ""})
-			continue
+		for _, name := range p.metrics() {
+			if !classifies && (name == "accuracy" || name == "loss" && !onlyLoss) {
+				continue
+			}
+			c := p.chart(metricTitle(name), "round", name)
+			// LaTeX's \includegraphics may take a dot for the start of the extension.
+			all = append(all, Figure{file + "-" + fileName(strings.ReplaceAll(name, ".", "-")), c.SVG(), ""})
 		}
-		all = append(all, Figure{file + "-accuracy", accuracy.SVG(), ""},
-			Figure{file + "-loss", loss.SVG(), ""})
-		if unit, word, ok := p.trafficUnit(); ok {
-			c := p.chart("accuracy by traffic", word+" sent and received by all nodes", accuracyOf)
+		if unit, word, ok := p.trafficUnit(); ok && classifies {
+			c := p.chart("accuracy by traffic", word+" sent and received by all nodes", "accuracy")
 			for i, s := range p.setups {
 				c.Lines[i].X = s.cumulativeBytes(c.Lines[i].X, unit)
 			}
@@ -99,21 +98,43 @@ func (r *Report) Partitions() (all []Figure) {
 	return all
 }
 
-func accuracyOf(m simulate.Measured) float64 { return m.Accuracy }
-func lossOf(m simulate.Measured) float64     { return m.Loss }
+// metrics returns the names of the metrics to plot. The main ones come first.
+func (p panel) metrics() []string {
+	all := map[string]float64{}
+	for _, s := range p.setups {
+		for _, run := range s.Runs {
+			for _, d := range run.Result.Details {
+				maps.Copy(all, d.Metrics)
+			}
+			if auc := run.Result.Final.AUC; auc != nil {
+				all["auc"] = *auc
+			}
+		}
+	}
+	first := []string{"accuracy", "loss"}
+	if _, ok := all[personalAccuracy]; ok {
+		first = slices.Insert(first, 0, personalAccuracy)
+		delete(all, personalAccuracy)
+	}
+	return append(first, slices.Sorted(maps.Keys(all))...)
+}
 
 // chart plots a metric over the rounds, with one line for each Setup. A band around each line shows
 // the metric's range over the seeds.
-func (p panel) chart(what, x string, of func(simulate.Measured) float64) plot.Chart {
+func (p panel) chart(what, x, metric string) plot.Chart {
+	what = truncate(what, maxTitleLength-8)
 	c := plot.Chart{Title: truncate(p.title, maxTitleLength-len(what)) + ": " + what, XLabel: x}
 	for i, s := range p.setups {
-		l := s.curve(of)
+		l := s.curve(metric)
 		l.Name = p.names[i]
 		if n := len(l.Y); n > 0 && l.Name == "" {
 			l.Name, l.End = format.Metric(l.Y[n-1])+" (final)", true
 		}
 		if n := len(s.Runs); n > 1 {
 			l.Name += fmt.Sprintf(", %d seeds", n)
+		}
+		if len(l.Y) == 0 && s.Diverged() == "" {
+			l.Name = "" // The empty line stays, so that each setup has one colour in all charts.
 		}
 		c.Lines = append(c.Lines, l)
 	}
@@ -133,20 +154,20 @@ func truncate(text string, maxN int) string {
 
 // curve returns a metric's mean and range in each round, over the runs that were evaluated in that
 // round.
-func (s *Setup) curve(of func(simulate.Measured) float64) (l plot.Line) {
+func (s *Setup) curve(metric string) (l plot.Line) {
 	type sum struct {
 		total, low, high float64
 		n                int
 	}
 	byRound := map[int]sum{}
 	for _, r := range s.Runs {
-		for _, m := range r.Result.Series {
-			v := of(m.Measured)
-			at, there := byRound[m.Round]
+		rounds, values := r.series(metric)
+		for i, v := range values {
+			at, there := byRound[rounds[i]]
 			if !there {
 				at.low, at.high = v, v
 			}
-			byRound[m.Round] = sum{at.total + v, min(at.low, v), max(at.high, v), at.n + 1}
+			byRound[rounds[i]] = sum{at.total + v, min(at.low, v), max(at.high, v), at.n + 1}
 		}
 	}
 	for _, round := range slices.Sorted(maps.Keys(byRound)) {

@@ -32,4 +32,8 @@ func Example() {
 	// 1 setup with 2 runs
 	// blobs-accuracy.svg
 	// blobs-loss.svg
+	// blobs-calibration_error.svg
+	// blobs-f1.svg
+	// blobs-perplexity.svg
+	// blobs-surest_80.svg
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"bytes"
 	_ "embed"
 	"encoding/csv"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
+	"choir.example/simulate"
 )
 
 //go:embed page.html
@@ -22,6 +24,7 @@ var pageText string
 // page is the template of the report, a self-contained HTML page without scripts.
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"metric":  func(s Spread) string { return nonBreaking(formatSpread(s, format.Metric)) },
+	"used":    (*Setup).usedAccuracy,
 	"titled":  metricTitle,
 	"bytes":   func(s Spread) string { return formatBytes(s.Mean) },
 	"seconds": func(s *Setup) string { return fmt.Sprintf("%.1f", s.seconds()) },
@@ -80,13 +83,14 @@ func (s *Setup) Nodes() int {
 }
 
 // Best returns the setup with the highest accuracy, if all setups belong to one experiment. It
-// returns nil if there are several experiments, or if no run has a final accuracy.
+// returns nil if there are several experiments, or if no run has a final accuracy. A setup with
+// personal models competes with their accuracy.
 func (r *Report) Best() (best *Setup) {
 	if len(r.groups()) != 1 || !r.Classifies() {
 		return nil
 	}
 	for _, s := range r.Setups {
-		if a := s.Accuracy().Mean; !math.IsNaN(a) && (best == nil || a > best.Accuracy().Mean) {
+		if a := s.usedAccuracy().Mean; !math.IsNaN(a) && (best == nil || a > best.usedAccuracy().Mean) {
 			best = s
 		}
 	}
@@ -159,7 +163,9 @@ func (r *Report) WritePage(w io.Writer) error {
 	for _, s := range r.Setups {
 		runs += len(s.Runs)
 	}
+	others := slices.DeleteFunc(r.Others(), func(name string) bool { return name == personalAccuracy })
 	err := page.Execute(w, map[string]any{"R": r, "Figures": figures, "Runs": runs,
+		"Others": others, "Personal": r.PersonalNote(),
 		"Style": template.CSS(plot.PageStyle + plot.Style), "Partitions": partitions})
 	if err != nil {
 		return fmt.Errorf("write report: %w", err)
@@ -172,9 +178,13 @@ func (r *Report) WriteCSV(w io.Writer) error {
 	keys := varyingKeys(r.Setups)
 	rows := [][]string{append([]string{"setup", "seed", "fidelity", "rounds", "seconds", "accuracy",
 		"loss", "sent_bytes", "received_bytes", "model_digest", "diverged", "auc"}, keys...)}
+	metrics := slices.DeleteFunc(r.metricNames(),
+		func(name string) bool { return slices.Contains(rows[0], name) })
+	rows[0] = inert(slices.Concat(rows[0], []string{"saturated", "skipped_rounds", "warnings"},
+		metrics))
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
-			rows = append(rows, run.row(s, keys))
+			rows = append(rows, run.row(s, keys, metrics))
 		}
 	}
 	if err := csv.NewWriter(w).WriteAll(rows); err != nil {
@@ -183,7 +193,40 @@ func (r *Report) WriteCSV(w io.Writer) error {
 	return nil
 }
 
-func (r *Run) row(s *Setup, keys []string) []string {
+// WriteRounds writes one CSV line for each run and round. The setup, the seed and the settings that
+// vary precede the columns of simulate.WriteCSV.
+func (r *Report) WriteRounds(w io.Writer) error {
+	keys := varyingKeys(r.Setups)
+	rows := [][]string{append([]string{"setup", "seed"}, keys...)}
+	var points []simulate.Point
+	for _, s := range r.Setups {
+		for _, run := range s.Runs {
+			row := []string{s.Label, strconv.FormatUint(run.Result.Seed, 10)}
+			for _, k := range keys {
+				row = append(row, s.values[k])
+			}
+			rows = append(rows, slices.Repeat([][]string{row}, len(run.Points))...)
+			points = append(points, run.Points...)
+		}
+	}
+	var b bytes.Buffer
+	if err := simulate.WriteCSV(&b, points); err != nil {
+		return err
+	}
+	rounds, err := csv.NewReader(&b).ReadAll()
+	for i, cells := range rounds {
+		rows[i] = inert(slices.Concat(rows[i], cells))
+	}
+	if err == nil {
+		err = csv.NewWriter(w).WriteAll(rows)
+	}
+	if err != nil {
+		return fmt.Errorf("write rounds: %w", err)
+	}
+	return nil
+}
+
+func (r *Run) row(s *Setup, keys, metrics []string) []string {
 	var sent, received int64
 	for _, p := range r.Points {
 		sent, received = sent+p.Sent, received+p.Received
@@ -195,7 +238,7 @@ func (r *Run) row(s *Setup, keys []string) []string {
 		accuracy, loss = number(f.Final.Accuracy), number(f.Final.Loss)
 		// The primary metric is the loss if an external trainer reports no accuracy. Leave the
 		// accuracy cell empty in that case.
-		if f.Decides == "loss" {
+		if r.onlyLoss() {
 			accuracy = ""
 		}
 		if f.Final.AUC != nil {
@@ -210,6 +253,21 @@ func (r *Run) row(s *Setup, keys []string) []string {
 	for _, k := range keys {
 		row = append(row, s.values[k])
 	}
+	row = append(row, strconv.FormatInt(f.Saturated, 10), strconv.Itoa(len(f.Skipped)),
+		strings.Join(r.warnings(map[string][]int{}), " | "))
+	final := r.finalMetrics()
+	for _, name := range metrics {
+		cell := ""
+		if v, ok := final[name]; ok {
+			cell = number(v)
+		}
+		row = append(row, cell)
+	}
+	return inert(row)
+}
+
+// inert applies Inert to each cell, in place.
+func inert(row []string) []string {
 	for i, cell := range row {
 		row[i] = Inert(cell)
 	}

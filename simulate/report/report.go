@@ -38,9 +38,9 @@ type Report struct {
 	warnings []string
 }
 
-// Doubts returns the report's warnings. The report warns about clipped updates, and about inputs
-// that cannot be verified. It also warns if two runs have the same settings and seed but produced
-// different models. In that case, it uses only the first run.
+// Doubts returns the report's warnings. These are the runs' own warnings, and those about inputs
+// that cannot be verified. The report also warns if two runs have the same settings and seed but
+// produced different models. In that case, it uses only the first run.
 func (r *Report) Doubts() []string { return r.warnings }
 
 // Setup is one combination of experiment settings together with its runs, one per seed.
@@ -69,11 +69,8 @@ func New(runs []Run) *Report {
 	for _, s := range r.Setups {
 		s.Runs = slices.CompactFunc(s.Runs,
 			func(a, b Run) bool { return r.isDuplicate(s.Label, a.Result, b.Result) })
-		if slices.ContainsFunc(s.Runs, func(run Run) bool { return run.Result.Saturated > 0 }) {
-			r.warnings = append(r.warnings,
-				s.Label+": compression.range is too small, so updates were clipped; set a larger range")
-		}
 	}
+	r.warnOfRuns()
 	r.warnOfInputs()
 	return r
 }
@@ -151,19 +148,25 @@ func keyOf(values map[string]string) string {
 // example, when strategies are compared, each label omits the parameters of the other strategies.
 func (r *Report) labelSetups() {
 	for _, group := range r.groups() {
-		varying := namesFirst(varyingKeys(group))
+		varying := labelKeys(group)
 		for _, s := range group {
 			label := s.Name()
 			for i, short := range shortenKeys(varying) {
 				key := varying[i]
-				name := key[:strings.LastIndexByte(key, '.')+1] + "name"
-				if s.values[key] != "" || key == name || !slices.Contains(varying, name) {
-					label += " " + short + "=" + cmp.Or(s.values[key], "default")
+				if s.values[key] != "" || appliesUnset(key, varying) {
+					label += " " + short + "=" + cmp.Or(s.shown(key), "default")
 				}
 			}
 			s.Label = label
 		}
 	}
+}
+
+// appliesUnset reports whether a setting that is not set is known to have its default value. If the
+// name of its section varies, the setting may instead belong to another strategy or architecture.
+func appliesUnset(key string, varying []string) bool {
+	name := key[:strings.LastIndexByte(key, '.')+1] + "name"
+	return key == name || !slices.Contains(varying, name) && !slices.Contains(varying, sectionName(key))
 }
 
 func namesFirst(keys []string) []string {
@@ -387,7 +390,7 @@ func (s *Setup) Backdoor() Spread {
 		if r.Result.Final.Backdoor == nil || r.Result.Diverged != "" {
 			return 0, false
 		}
-		return *r.Result.Final.Backdoor, true
+		return r.averaged("backdoor")
 	})
 }
 

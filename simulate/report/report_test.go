@@ -63,7 +63,7 @@ func TestSeedsAreOneSetup(t *testing.T) {
 		a.Most != .6 || s.Seeds() != "0, 1" {
 		t.Errorf("accuracy %+v, seeds %s", a, s.Seeds())
 	}
-	l := s.curve(accuracyOf)
+	l := s.curve("accuracy")
 	want := plot.Line{X: []float64{1, 2}, Y: []float64{.3, .55}, Low: []float64{.2, .5},
 		High: []float64{.4, .6}}
 	for i := range want.X {
@@ -288,7 +288,7 @@ func TestCSV(t *testing.T) {
 		t.Fatalf("%v: %v", rows, err)
 	}
 	if got := strings.Join(rows[2],
-		" "); got != "two epochs=2 learning_rate=0.3 1 math 2 1.5 0.75 0.25 20 0 digest1   2 0.3" {
+		" "); got != "two epochs=2 learning_rate=0.3 1 math 2 1.5 0.75 0.25 20 0 digest1   2 0.3 0 0 " {
 		t.Errorf("%s", got)
 	}
 }

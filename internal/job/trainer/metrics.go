@@ -9,6 +9,16 @@ import (
 	"choir.example/internal/job/trainermetrics"
 )
 
+// ExactMetrics holds the custom metrics of one reply, without rounding. Only experiments use it.
+type ExactMetrics struct {
+	Examples int                `json:"examples"`
+	Metrics  map[string]float64 `json:"metrics,omitempty"`
+	Dropped  []string           `json:"dropped,omitempty"` // names of the invalid metrics
+}
+
+// Evaluates reports whether the trainer has announced an evaluator in its handshake.
+func (p *Program) Evaluates() bool { return p.evaluates.Load() }
+
 // metricsOf returns the custom metrics in a trainer's reply. It returns nil if the session is not
 // configured to collect them (see Session.Reports).
 func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetrics.Metric {
@@ -17,7 +27,13 @@ func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetr
 		return nil
 	}
 	list, dropped := trainermetrics.Of(numbers, prefix, examples)
+	s.Exact = ExactMetrics{Examples: examples, Metrics: map[string]float64{}, Dropped: dropped}
+	unsent, _ := r.Dropped.([]any)
+	for _, name := range unsent {
+		s.Exact.Dropped = append(s.Exact.Dropped, fmt.Sprint(name))
+	}
 	for _, m := range list {
+		s.Exact.Metrics[m.Name], _ = numbers[m.Name[len(prefix):]].(float64)
 		s.program.accepted.add(m.Name)
 	}
 	for _, name := range dropped {
@@ -32,14 +48,26 @@ func (p *Program) Metrics() string { return p.accepted.String() }
 
 // Dropped returns a warning that lists the metrics that were dropped because they exceeded the
 // limits. It returns "" if none were dropped.
-func (p *Program) Dropped() string {
-	names := p.dropped.String()
+func (p *Program) Dropped() string { return droppedWarning(p.dropped.String()) }
+
+// DroppedFrom is like Program.Dropped, but covers only the given reports.
+func DroppedFrom(reports []ExactMetrics) string {
+	var names nameSet
+	for _, r := range reports {
+		for _, name := range r.Dropped {
+			names.add(fmt.Sprintf("%.50q", name))
+		}
+	}
+	return droppedWarning(names.String())
+}
+
+func droppedWarning(names string) string {
 	if names == "" {
 		return ""
 	}
 	return fmt.Sprintf("the trainer's metrics %s were dropped. A trainer may report at most %d "+
-		"metrics. Values must be below 1e12, and names must consist of 1 to 40 letters, digits, spaces "+
-		"or _./@:+-",
+		"metrics. Values must be finite numbers below 1e12, and names must consist of 1 to 40 "+
+		"letters, digits, spaces or _./@:+-",
 		names, trainermetrics.MaxInReply)
 }
 

@@ -29,7 +29,6 @@ import (
 	"time"
 
 	"choir.example/internal/config/setting"
-	"choir.example/internal/job/trainermetrics"
 )
 
 // Config configures an external trainer. It specifies either a command or a socket.
@@ -89,7 +88,7 @@ type Program struct {
 	// Nodes lists the names of the simulated nodes in order. Trained is a callback that receives
 	// the trainer's metrics after each training request.
 	Nodes   []string
-	Trained func(Caller, []trainermetrics.Metric)
+	Trained func(Caller, ExactMetrics)
 	// If RejectState is set, a training request that returns personal tensors or other state fails
 	// with this error.
 	RejectState error
@@ -104,6 +103,7 @@ type Program struct {
 	// `accepted` and `dropped` hold the names of the trainer's custom metrics that were kept and
 	// discarded, respectively.
 	accepted, dropped nameSet
+	evaluates         atomic.Bool // the trainer has announced an evaluator
 
 	busy    chan struct{} // lock that is held during a request; protects the process field
 	process *process      // nil while no process is running
@@ -301,6 +301,7 @@ func (p *Program) handshake(ctx context.Context, c *process) error {
 			r.Protocol, protocolVersion)
 	}
 	c.acceptsTexts = r.Texts
+	p.evaluates.Store(r.Evaluator)
 	if r.User != nil {
 		p.user.Store(*r.User)
 	}

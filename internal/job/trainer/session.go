@@ -33,6 +33,8 @@ type Session struct {
 	Trained  []trainermetrics.Metric // metrics from the last call to Train
 	Reported map[string]any          // the same metrics as the trainer sent them
 
+	Exact ExactMetrics // exact metrics from the last call to Train or Evaluate
+
 	program *Program
 	caller  Caller
 	model   model.Model // the model without its parameters
@@ -248,7 +250,7 @@ func (s *Session) Train(
 		s.Personal, s.Trained = r.body, s.metricsOf(r, trainermetrics.TrainingPrefix, examples)
 		s.Reported, _ = r.Metrics.(map[string]any)
 		if s.program.Trained != nil {
-			s.program.Trained(s.caller, s.Trained)
+			s.program.Trained(s.caller, s.Exact)
 		}
 		return s.readTrained(take)
 	})

@@ -68,6 +68,7 @@ type reply struct {
 	Protocol  int     `json:"protocol"`
 	User      *int64  `json:"user"`
 	Texts     bool    `json:"texts"`
+	Evaluator bool    `json:"evaluator"`
 	Examples  int     `json:"examples"`
 	Steps     int     `json:"steps"`
 	Corrected bool    `json:"corrected"`
@@ -76,6 +77,8 @@ type reply struct {
 	// Metrics should be a JSON object of numbers. Anything else is dropped without failing the
 	// round.
 	Metrics any `json:"metrics"`
+	// Dropped lists the names of the metrics that the trainer could not send.
+	Dropped any `json:"dropped"`
 
 	Bytes int `json:"bytes"`
 	body  []byte

@@ -41,3 +41,11 @@ func TestFile(t *testing.T) {
 		t.Errorf("the file has CSS that only browsers know:\n%s", file)
 	}
 }
+
+func TestFileFitsLongNamesAndSmallValues(t *testing.T) {
+	line := Line{Name: strings.Repeat("n", 60), X: []float64{1, 2}, Y: []float64{1e-8, 2e-8}}
+	file := File(Chart{Lines: []Line{line}}.SVG())
+	if !strings.Contains(file, ` width="504" `) || !strings.Contains(file, ">2e-8<") {
+		t.Error(file)
+	}
+}

@@ -135,6 +135,7 @@ const (
 	left, right, top, bottom = 52.0, 12.0, 34.0, 40.0
 	legendLine               = 17.0 // height of one line in the legend
 	legendGap                = 7.0  // space between the axis and the legend
+	legendLeft               = left + 32
 	tickHeight               = 9.0
 	dateWidth, digitWidth    = 52.0, 9.0 // maximum widths of a date label and a digit
 )
@@ -191,7 +192,7 @@ func (c Chart) SVG() string {
 		}
 		fmt.Fprintf(&b, `<line class="%s" x1="%g" x2="%g" y1="%g" y2="%g"/>`, e.class, left+12-across,
 			left+12+across, at-up, at+up)
-		fmt.Fprintf(&b, `<text x="%g" y="%g">%s</text>`, left+32, at+4, html.EscapeString(e.name))
+		fmt.Fprintf(&b, `<text x="%g" y="%g">%s</text>`, legendLeft, at+4, html.EscapeString(e.name))
 	}
 	b.WriteString(`</svg>`)
 	return b.String()
@@ -413,5 +414,11 @@ func tickLabel(v, step float64) string {
 	if math.Abs(v) < step/1e6 {
 		v = 0
 	}
-	return fmt.Sprintf("%.*f", digits, v)
+	text := fmt.Sprintf("%.*f", digits, v)
+	// Very small and very large numbers fit into the margin only with an exponent.
+	short := strings.NewReplacer("e-0", "e-", "e+0", "e", "e+", "e").Replace(fmt.Sprintf("%.4g", v))
+	if len(text) > 6 && len(short) < len(text) && math.Abs(v) < 1000*step {
+		return short
+	}
+	return text
 }

@@ -90,17 +90,24 @@ func (d *runDir) readReportRun(r *simulate.Result) (*report.Run, error) {
 
 // ReportFiles are the paths of a report's files.
 type ReportFiles struct {
-	Page, Table string
-	Figures     []string
+	Page, Table             string
+	Rounds, Markdown, LaTeX string
+	Figures                 []string
 }
 
-// WriteReport writes a report's HTML page, CSV table and SVG charts into a directory.
-func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
+// WriteReport writes a report's HTML page, tables and SVG charts into a directory. The metrics, if
+// any, select the columns of the Markdown and LaTeX tables.
+func WriteReport(dir string, r *report.Report, metrics ...string) (f ReportFiles, err error) {
+	markdown, latex, err := r.Tables(metrics...)
+	if err != nil {
+		return f, err
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return f, err
 	}
-	var page, table bytes.Buffer
-	if err := errors.Join(r.WritePage(&page), r.WriteCSV(&table)); err != nil {
+	var page, table, rounds bytes.Buffer
+	err = errors.Join(r.WritePage(&page), r.WriteCSV(&table), r.WriteRounds(&rounds))
+	if err != nil {
 		return f, err
 	}
 	write := func(name string, body []byte) (path string) {
@@ -111,6 +118,13 @@ func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
 		return path
 	}
 	f.Page, f.Table = write(pageFile, page.Bytes()), write("results.csv", table.Bytes())
+	f.Markdown, f.LaTeX = write("table.md", []byte(markdown)), write("table.tex", []byte(latex))
+	// A run's directory has its own rounds.csv, which must keep its columns.
+	if hasRun(dir) {
+		f.Rounds = write("report-"+csvFile, rounds.Bytes())
+	} else {
+		f.Rounds = write(csvFile, rounds.Bytes())
+	}
 	// Track the file names already in use, because two charts may ask for the same name.
 	taken := map[string]bool{}
 	for _, figure := range slices.Concat(r.Figures(), r.Grids(), r.Partitions()) {

@@ -3,6 +3,7 @@ package simulatecmd
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -17,6 +18,8 @@ type reportCommand struct {
 	cli.OutputFlag
 	Dirs []string `arg:"" help:"Directories that contain runs and sweeps, at any depth." placeholder:"DIR" name:"dir" type:"path"`
 	Out  string   `help:"Directory to write to. Default: the first DIR." placeholder:"DIR" type:"path"`
+
+	Metrics []string `help:"Columns of table.md and table.tex, named as in results.csv. Default: the main metrics and all custom ones." placeholder:"NAME"`
 }
 
 // Help returns the detailed text for --help.
@@ -28,12 +31,15 @@ writes these files:
                published results, bytes transferred, tables and settings
   *.svg        each plot as a separate file, for use in papers
   results.csv  one line per run
+  rounds.csv   one line per run and round, with all metrics and warnings
+  table.md     mean ± sample standard deviation over seeds, as Markdown
+  table.tex    the same table for LaTeX with the booktabs package
 
 Unfinished runs are listed and skipped.
 
-With -o json, the command prints one object with the keys report, csv, figures (paths of the plots),
-setups (a list of objects with setup, seeds, accuracy, least and most), unfinished (paths) and
-warnings.
+With -o json, the command prints one object with the keys report, csv, rounds, markdown, latex and
+figures (paths of the files), setups (a list of objects with setup, seeds, accuracy, least, most and
+metrics, the means of the other metrics), unfinished (paths) and warnings.
 
 Example: choir simulate report sweep-a sweep-b --out all`
 }
@@ -56,13 +62,14 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 		out = c.Dirs[0]
 	}
 	r := report.New(runs)
-	files, err := sweep.WriteReport(out, r)
+	files, err := sweep.WriteReport(out, r, c.Metrics...)
 	if err != nil {
 		return err
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{
 			"report": files.Page, "csv": files.Table, "figures": files.Figures,
+			"rounds": files.Rounds, "markdown": files.Markdown, "latex": files.LaTeX,
 			"setups": summarizeSetups(r), "unfinished": append([]string{}, unfinished...),
 			"warnings": append([]string{}, r.Doubts()...),
 		})
@@ -82,12 +89,19 @@ type setupSummary struct {
 	Accuracy *float64 `json:"accuracy"` // mean over the seeds; null if nothing was measured
 	Min      *float64 `json:"least"`
 	Max      *float64 `json:"most"`
+
+	Metrics map[string]float64 `json:"metrics,omitempty"` // means of the other metrics
 }
 
 func summarizeSetups(r *report.Report) []setupSummary {
-	out := []setupSummary{}
+	out, others := []setupSummary{}, r.Others()
 	for _, s := range r.Setups {
-		f := setupSummary{Setup: s.Label}
+		f := setupSummary{Setup: s.Label, Metrics: map[string]float64{}}
+		for _, name := range others {
+			if mean := s.Other(name).Mean; !math.IsNaN(mean) {
+				f.Metrics[name] = mean
+			}
+		}
 		for _, run := range s.Runs {
 			f.Seeds = append(f.Seeds, run.Result.Seed)
 		}
@@ -102,6 +116,15 @@ func summarizeSetups(r *report.Report) []setupSummary {
 // setupsTable returns a table with the accuracy of each setup. For tasks other than classification,
 // the table has the task's own metrics instead.
 func setupsTable(r *report.Report) *cli.Table {
+	if r.Classifies() && r.PersonalNote() != "" {
+		tab := cli.NewTable("SETUP", "SEEDS", "PERSONAL ACCURACY", "MIN", "MAX", "ACCURACY")
+		for _, s := range r.Setups {
+			own := s.Other(personalAccuracy)
+			tab.Add(s.Label, len(s.Runs), formatMetric(own.Mean), formatMetric(own.Least),
+				formatMetric(own.Most), formatMetric(s.Accuracy().Mean))
+		}
+		return tab
+	}
 	if r.Classifies() {
 		tab := cli.NewTable("SETUP", "SEEDS", "ACCURACY", "MIN", "MAX")
 		for _, s := range r.Setups {
@@ -112,8 +135,9 @@ func setupsTable(r *report.Report) *cli.Table {
 		return tab
 	}
 	tab := cli.NewTable("SETUP", "SEEDS", "METRIC", "MEAN", "MIN", "MAX")
+	others := r.Others()
 	for _, s := range r.Setups {
-		for _, name := range r.Others() {
+		for _, name := range others {
 			f := s.Other(name)
 			tab.Add(s.Label, len(s.Runs), name, formatMetric(f.Mean), formatMetric(f.Least),
 				formatMetric(f.Most))
@@ -126,6 +150,9 @@ func setupsTable(r *report.Report) *cli.Table {
 func printSetups(w io.Writer, r *report.Report) error {
 	if err := setupsTable(r).Print(w, "no runs"); err != nil {
 		return err
+	}
+	if note := r.PersonalNote(); note != "" {
+		fmt.Fprintln(w, note)
 	}
 	if n := r.Averages(); n != "" {
 		fmt.Fprintf(w, "For setups with evaluation.average, accuracy is the mean of the last %s "+

@@ -24,7 +24,7 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 	fmt.Fprintf(w, "%s: %s in %.1f s (%.4f s per round); seed %d, fidelity %s\n\n", r.Name,
 		format.Count(r.Rounds, "round"), r.Seconds, r.SecondsPerRound, r.Seed, r.Fidelity)
 	all := report.New([]report.Run{run})
-	table := roundsTable(r.Series)
+	table := roundsTable(r)
 	if all.OnlyLoss() {
 		table = cli.NewTable("ROUND", "LOSS")
 		for _, m := range sampleRounds(r.Series) {
@@ -35,12 +35,17 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 		for _, name := range slices.Sorted(maps.Keys(r.Figures)) {
 			table.Add(name, format.Metric(r.Figures[name]))
 		}
-	}
-	if all.Classifies() && r.ReleasedRound > 0 {
-		table.Add(metricsRow(fmt.Sprintf("result (%d)", r.ReleasedRound), r.Final)...)
+		for _, name := range all.Others() {
+			if strings.HasPrefix(name, "personal.") {
+				table.Add(name, format.Metric(all.Setups[0].Other(name).Mean))
+			}
+		}
 	}
 	if err := table.Print(w, "nothing was measured"); err != nil {
 		return err
+	}
+	if note := all.PersonalNote(); note != "" {
+		fmt.Fprintln(w, note)
 	}
 	if published := all.Published(); len(published) > 0 {
 		fmt.Fprintln(w)
@@ -64,29 +69,50 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 	return err
 }
 
-// roundsTable returns a table with the metrics of up to ten evaluated rounds.
-func roundsTable(series []simulate.Measurement) *cli.Table {
-	head := []string{"ROUND"}
-	if len(series) > 0 {
-		titles, _ := report.OfRound(series[0].Measured)
+// personalAccuracy is the name of the accuracy of the nodes' own models.
+const personalAccuracy = "personal.accuracy"
+
+// roundsTable returns a table with the metrics of up to ten evaluated rounds, and of the released
+// model.
+func roundsTable(r *simulate.Result) *cli.Table {
+	head, personal := []string{"ROUND"}, map[int]string{}
+	for _, d := range r.Details {
+		if v, ok := d.Metrics[personalAccuracy]; ok {
+			personal[d.Round] = format.Metric(v)
+		}
+	}
+	hasPersonal := len(personal) > 0
+	if hasPersonal {
+		head = append(head, "PERSONAL ACCURACY")
+	}
+	if len(r.Series) > 0 {
+		titles, _ := report.OfRound(r.Series[0].Measured)
 		for _, title := range titles {
 			head = append(head, strings.ToUpper(title))
 		}
 	}
 	tab := cli.NewTable(head...)
-	for _, m := range sampleRounds(series) {
-		tab.Add(metricsRow(m.Round, m.Measured)...)
+	add := func(title any, round int, m simulate.Measured) {
+		row := []any{title}
+		if hasPersonal {
+			row = append(row, personal[round])
+		}
+		_, values := report.OfRound(m)
+		for _, v := range values {
+			row = append(row, format.Metric(v))
+		}
+		tab.Add(row...)
+	}
+	for _, m := range sampleRounds(r.Series) {
+		add(m.Round, m.Round, m.Measured)
+	}
+	if r.ReleasedRound > 0 {
+		if r.Personal != nil {
+			personal[r.ReleasedRound] = format.Metric(r.Personal.Own.Mean)
+		}
+		add(fmt.Sprintf("result (%d)", r.ReleasedRound), r.ReleasedRound, r.Final)
 	}
 	return tab
-}
-
-func metricsRow(round any, m simulate.Measured) []any {
-	row := []any{round}
-	_, values := report.OfRound(m)
-	for _, v := range values {
-		row = append(row, format.Metric(v))
-	}
-	return row
 }
 
 // printNotes prints the optional parts of a simulation's result, such as an external trainer's
@@ -103,6 +129,10 @@ func printNotes(w io.Writer, r *simulate.Result) {
 			each = append(each, fmt.Sprintf("%s %s", name, format.Metric(r.Metrics[name])))
 		}
 		fmt.Fprintln(w, "\ntrainer metrics: "+strings.Join(each, ", "))
+	}
+	if len(r.Skipped) > 0 {
+		fmt.Fprintf(w, "\nskipped %s, first round %d: %s\n", format.Count(len(r.Skipped), "round"),
+			r.Skipped[0].Round, r.Skipped[0].Reason)
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, "\n"+note)

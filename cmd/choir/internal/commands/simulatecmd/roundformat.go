@@ -1,6 +1,7 @@
 package simulatecmd
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -35,12 +36,19 @@ func (f roundFormatter) text(p simulate.Point) string {
 	for i, v := range values {
 		parts[i] += " " + format.Metric(v)
 	}
+	if v, ok := f.metrics(p)[personalAccuracy]; ok {
+		parts = slices.Insert(parts, 0, "personal accuracy "+format.Metric(v))
+	}
 	return strings.Join(parts, ", ")
 }
 
 // metrics returns the metrics of a round by name. Metrics that were not measured are NaN or absent.
 func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
 	metrics := map[string]float64{"updates": float64(p.Counted)}
+	if p.Details != nil {
+		maps.Copy(metrics, p.Details.Metrics)
+		delete(metrics, "validation.loss") // logged with the result
+	}
 	if !f.classifies() {
 		return metrics
 	}

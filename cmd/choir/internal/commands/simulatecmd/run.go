@@ -71,6 +71,7 @@ With -o json, the command prints one object with these keys:
     last round, and auc for binary labels; null if the run diverged
   rounds_to: the first round that reached each accuracy in evaluation.rounds_to
   series: round, accuracy, loss and model_digest of each evaluated round
+  details: round, metrics and warnings of each round that has any
   report: the path of the HTML report
   inputs, version: the SHA-256 of each input, and choir's version
   privacy: epsilon, epsilon_pld, delta and noise_multiplier of a private run
