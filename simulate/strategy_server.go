@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"choir.example/fedavg"
@@ -43,6 +44,10 @@ func (s *externalStrategy) setUp(ctx context.Context) error {
 	}
 	network := cmp.Or(t.algorithm.Network.Trained(), t.algorithm.Network)
 	if t.trainers != nil {
+		var err error
+		if setup.Source, err = filepath.Abs(t.exp.Architecture.Model); err != nil {
+			return err
+		}
 		setup.External, s.trained = t.trainers.initialParams, []model.Range{{To: network.Size()}}
 		return s.program.SetUp(ctx, setup)
 	}

@@ -30,7 +30,7 @@ class Server:
 
     # A misplaced attribute would silently be missing from checkpoints.
     __slots__ = ("round", "settings", "state", "metrics", "rng", "clients", "examples", "available", "sampled",
-                 "trainers", "fixed")
+                 "trainers", "fixed", "_order")
 
     def __init__(self, settings: dict[str, Any], examples: list[int]) -> None:
         self.round = 0
@@ -44,6 +44,7 @@ class Server:
         self.sampled: list[int] = []
         self.trainers = False
         self.fixed: Arrays = {}
+        self._order: list[str] = []  # the names of all tensors, in the order of Flower's lists
 
 
 class Update:
@@ -64,21 +65,24 @@ Select = Callable[[Arrays, Server], Iterable[int]]
 Start = Callable[[Arrays, Server], Optional[Mapping[str, Any]]]
 
 
-def serve_strategy(aggregate: Aggregate | object, *, select: Select | None = None, start: Start | None = None) -> None:
+def serve_strategy(aggregate: Aggregate | object, *, select: Select | None = None, start: Start | None = None,
+                   **flower: Any) -> None:
     """Serves choir simulate until the run ends.
 
     aggregate(model, updates, server) returns the next model. A Flower strategy can take its place.
     select(model, server) returns the round's clients, or a dict with the settings of each.
     start(model, server) is called once before round 1, and may return another initial model.
+    A strategy of flwr.serverapp also takes initial_arrays, train_config and evaluate_fn.
     """
-    if callable(aggregate) and not isinstance(aggregate, type):
+    is_class = isinstance(getattr(aggregate, "func", aggregate), type)  # also within functools.partial
+    if callable(aggregate) and not is_class and not flower:
         service = _Service(aggregate, select, start)
     elif "flwr" in sys.modules and select is None and start is None:
         from ._flower_strategy import adapt
-        service = _Service(*adapt(aggregate))
+        service = _Service(*adapt(aggregate, **flower))
     else:
         raise TypeError("serve_strategy takes a function aggregate(model, updates, server), "
-                        "or a Flower strategy as its only argument")
+                        "with only select and start as options, or a Flower strategy without those two")
     if "CHOIR_FD" not in os.environ:
         sys.exit("choir simulate starts this script; add it to an experiment file:\n"
                  f"  strategy: {{name: external, command: [python3, {sys.argv[0]}]}}")
@@ -158,7 +162,9 @@ class _Service:
         self._server = Server(args.get("settings", {}), args["examples"])
         if "model" not in request:
             self._layout = _Layout((tensor["name"], tensor["shape"]) for tensor in args["tensors"])
+            self._server._order = [tensor["name"] for tensor in args["tensors"]]
             return
+        self._server._order = _saved_order(args["source"])
         file = _File.open(request["model"])
         trained = sorted(file.trained, key=lambda name: file.heads[name]["data_offsets"])
         self._layout = _Layout((name, file.heads[name]["shape"]) for name in trained)
@@ -238,6 +244,14 @@ class _Service:
             else:
                 self._warnings.append(f"metric {prefix}{name} was skipped: {value!r:.40} is not a finite number")
         return numbers
+
+
+def _saved_order(path: str) -> list[str]:
+    """Returns the names in a trainer's own model file. choir's copy of that file is sorted by name."""
+    with open(path, "rb") as file:
+        heads = json.loads(file.read(int.from_bytes(file.read(8), "little")))
+    names = [name for name in heads if name != "__metadata__"]
+    return sorted(names, key=int) if all(map(str.isdecimal, names)) else names
 
 
 def _scalars(settings: object) -> dict[str, Any]:

@@ -28,6 +28,7 @@ type Setup struct {
 	Examples []int          `json:"examples"` // number of examples, by client
 	Tensors  []Tensor       `json:"tensors"`  // layout of a built-in model
 	External *model.Model   `json:"-"`        // initial model of trainers; replaces Tensors
+	Source   string         `json:"source"`   // absolute path of the file that External came from
 }
 
 // Candidates are the clients that a strategy can select for a round.
