@@ -46,6 +46,9 @@ type Algorithm struct {
 	// Began is the number of rounds that preceded the training rounds of the job's current run.
 	// Subtracting it from a round number gives the round's position within the run.
 	Began uint64
+	// Ends is the number of the last planned training round. If Began is 0, it locates the current
+	// run of a recurring job.
+	Ends  uint64
 	First []float32 // initial parameters; if nil, the Initial method generates them
 
 	// runningStats lists the parameters that hold running statistics, such as those of BatchNorm.
@@ -57,6 +60,8 @@ type Algorithm struct {
 	head     model.Head
 	explicit explicitSettings
 	devices  bool // whether the nodes are devices; see Settings.Population
+
+	roundDecay float64 // see LocalSettings.RoundDecay; 0 means no decay
 }
 
 // Initial returns the initial model parameters. The argument `t` holds the column statistics of the
@@ -68,9 +73,9 @@ func (a *Algorithm) Initial(t *schemas.Statistics, seed uint64) []float32 {
 	return a.head.Initial(a.Network, t, seed)
 }
 
-// maxEpochs limits a node's work in a round. A larger value suggests a typo, or a malicious
-// coordinator that tries to keep nodes busy.
-const maxEpochs = 1000
+// maxEpochs and maxLocalSteps limit a node's work in a round. A larger value suggests a typo, or a
+// malicious coordinator that tries to keep nodes busy.
+const maxEpochs, maxLocalSteps = 1000, 1_000_000
 
 // Check returns an error that names the first invalid setting.
 func (a *Algorithm) Check() error {
@@ -107,6 +112,9 @@ func (a *Algorithm) Check() error {
 	}
 	if a.Local.Epochs > maxEpochs {
 		return setting.Errorf("local.epochs", " is %d; expected at most %d", a.Local.Epochs, maxEpochs)
+	}
+	if a.Local.Steps > maxLocalSteps {
+		return setting.Errorf("local.steps", " is %d; expected at most %d", a.Local.Steps, maxLocalSteps)
 	}
 	if s, ok := a.Strategy.(checker); ok {
 		return s.Check(a)

@@ -42,6 +42,9 @@ func (a *Algorithm) checkParts() error {
 		capability.Setting("local.negatives", l.Negatives > 0,
 			capability.Gradients|capability.Native|capability.ExactMetrics),
 		capability.Setting("local.epochs", a.explicit.epochs, capability.Epochs).Or("set privacy.steps"),
+		capability.Setting("local.steps", l.Steps > 0, capability.Gradients),
+		capability.Setting("local.steps", l.Steps > 0, capability.Epochs).Or("set privacy.steps"),
+		capability.Setting("local.round_decay", a.roundDecay > 0, capability.Gradients),
 		capability.Setting("local.batch", a.explicit.batch, capability.Epochs).Or("set privacy.sample_rate"),
 	)
 }

@@ -76,7 +76,7 @@ type Work struct {
 	Seed   uint64  // random seed for this node and round
 	Round  uint64  // training round number, starting at 1
 	Steps  []int32 // the adaptive codec's step sizes for this round; see Algorithm.At
-	Epochs int     // if not 0, overrides the algorithm's number of epochs
+	Epochs int     // if not 0, overrides the algorithm's number of epochs, but not local.steps
 	Pause  func()  // called before each training step
 	Cache  *Cache  // optional cache for X and Y; the client modifies it
 
@@ -154,7 +154,7 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 	if epochs > 0 {
 		// Turn off logit adjustment, which would treat all classes as equally frequent. A personal
 		// model should learn the node's own class frequencies.
-		l.Config.Epochs, l.Config.LogitAdjustment = epochs, false
+		l.Config.Epochs, l.Config.Steps, l.Config.LogitAdjustment = epochs, 0, false
 		if _, err := l.Train(); err != nil {
 			return nil, err
 		}
@@ -209,7 +209,7 @@ func (c *Client) begin(ctx context.Context, w *Work) error {
 	}
 	l.Cap = c.a.maxWeight()
 	l.Weight = min(int64(l.Examples), l.Cap)
-	l.Config.Seed, l.Config.Pause = w.Seed, w.Pause
+	l.Config.Seed, l.Config.Pause, l.Config.Rate = w.Seed, w.Pause, c.a.rateIn(w.Round)
 	if w.Epochs > 0 {
 		l.Config.Epochs = w.Epochs
 	}

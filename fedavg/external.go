@@ -31,6 +31,7 @@ type LocalConfig struct {
 	Seed   uint64
 	Mu     float64
 	Shift  []float32 // constant added to each gradient; may be nil
+	Steps  int       // if not 0, the exact number of steps, which replaces Epochs
 }
 
 // gradientCorrection describes how a strategy modifies each gradient, in a form that can be passed
@@ -103,7 +104,8 @@ func (c *externalEngine) train(
 	ctx context.Context, cfg model.TrainConfig,
 ) (done model.Training, err error) {
 	l := &c.local
-	local := LocalConfig{Epochs: cfg.Epochs, Batch: c.a.Batch, Rate: cfg.Rate, Seed: cfg.Seed}
+	local := LocalConfig{Epochs: cfg.Epochs, Batch: c.a.Batch, Rate: cfg.Rate, Seed: cfg.Seed,
+		Steps: cfg.Steps}
 	if cfg.Optimiser.Kind == "gd" {
 		local.Batch = 0
 	}

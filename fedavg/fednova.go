@@ -39,9 +39,9 @@ func (f FedNova) Local(l *Local) error {
 	}
 	all := l.Config
 	// All nodes must rescale their deltas to the same number of training steps. Compute that number
-	// from the job's number of epochs, even if this node trained for fewer epochs.
+	// from the job's number of steps or epochs, even if this node trained for fewer epochs.
 	all.Epochs = l.Epochs
-	unit, err := all.Travel(novaSteps*l.Epochs, f.Mu)
+	unit, err := all.Travel(cmp.Or(all.Steps, novaSteps*l.Epochs), f.Mu)
 	if err != nil {
 		return err
 	}

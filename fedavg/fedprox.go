@@ -13,6 +13,8 @@ func (f FedProx) Needs() Needs { return Needs{Uniform: f.Uniform, Partial: true}
 
 // Local implements Strategy.
 func (f FedProx) Local(l *Local) error {
-	l.addProximalTerm(f.Mu)
+	if f.Mu != 0 {
+		l.addProximalTerm(f.Mu)
+	}
 	return f.FedAvg.Local(l)
 }

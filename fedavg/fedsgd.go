@@ -13,12 +13,16 @@ type FedSGD struct{ FedAvg }
 
 // Local implements Strategy.
 func (f FedSGD) Local(l *Local) error {
-	l.Config.Epochs, l.Config.Optimiser.Kind = 1, "gd"
+	l.Config.Epochs, l.Config.Steps, l.Config.Optimiser.Kind = 1, 0, "gd"
 	return f.FedAvg.Local(l)
 }
 
 // Check rejects settings that are incompatible with a single gradient step per round.
 func (FedSGD) Check(a *Algorithm) error {
+	if a.Local.Steps > 1 {
+		return setting.Errorf("local.steps", " is %d, but fedsgd takes one step per round; remove it, "+
+			"or use strategy fedavg", a.Local.Steps)
+	}
 	if k := a.Local.Optimiser.Kind; a.Local.Epochs > 1 || k != "" && k != "sgd" && k != "gd" {
 		return setting.At("local.epochs",
 			fmt.Errorf("local: epochs is %d and the optimiser is %q, but fedsgd takes one step per round; "+

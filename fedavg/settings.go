@@ -47,12 +47,18 @@ type Settings struct {
 type LocalSettings struct {
 	// number of passes over the node's examples in each round; default: 1
 	Epochs int `json:"epochs,omitempty" yaml:"epochs" usual:"1"`
+	// exact number of training steps in each round, instead of epochs; the examples are reshuffled
+	// for each pass
+	Steps int `json:"steps,omitempty" yaml:"steps" usual:"set by epochs"`
 	// number of examples per training step; default: 32
 	Batch int `json:"batch,omitempty" yaml:"batch" usual:"32"`
 	// learning rate; if unset, some architectures choose their own optimiser and rate (text models
 	// use adam with a rate of 0.01), and DP-SGD derives the rate from the clip norm and the noise
 	LearningRate float64         `json:"learning_rate,omitempty" yaml:"learning_rate" usual:"0.1"`
 	Optimiser    model.Optimiser `json:"optimiser" yaml:"optimiser"` // local optimiser
+	// factor in (0, 1] by which the learning rate is multiplied after each round; each run of a
+	// recurring job starts at the full rate
+	RoundDecay float64 `json:"round_decay,omitempty" yaml:"round_decay" usual:"1"`
 	// learning rate schedule within a round
 	Schedule model.Schedule `json:"schedule" yaml:"schedule"`
 	// maximum L2 norm of a batch's gradient; 0 disables clipping
@@ -66,8 +72,10 @@ type LocalSettings struct {
 
 // WithDefaults returns s with unset fields set to their defaults.
 func (s LocalSettings) WithDefaults() LocalSettings {
-	s.Epochs, s.Batch, s.LearningRate = cmp.Or(s.Epochs, 1), cmp.Or(s.Batch, 32),
-		cmp.Or(s.LearningRate, 0.1)
+	if s.Steps == 0 {
+		s.Epochs = cmp.Or(s.Epochs, 1)
+	}
+	s.Batch, s.LearningRate = cmp.Or(s.Batch, 32), cmp.Or(s.LearningRate, 0.1)
 	return s
 }
 
@@ -87,7 +95,12 @@ func (s LocalSettings) WithDefaultsFor(a model.Architecture, strategy string) Lo
 // default and is valid.
 func (s LocalSettings) check() error {
 	switch s = s.WithDefaults(); {
-	case s.Epochs < 1:
+	case s.Steps != 0 && s.Epochs != 0:
+		return setting.Errorf("steps", " cannot be combined with epochs; remove one of them")
+	case !(s.RoundDecay >= 0 && s.RoundDecay <= 1):
+		return setting.Errorf("round_decay", " is %v; expected a value above 0 and at most 1",
+			s.RoundDecay)
+	case s.Epochs < 0:
 		return setting.Errorf("epochs", " is %d; expected at least 1", s.Epochs)
 	case !(s.LearningRate > 0) || math.IsInf(s.LearningRate, 0):
 		return setting.Errorf("learning_rate", " is %v; expected a finite number above 0", s.LearningRate)
@@ -121,11 +134,11 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 			s.Local.Batch != 0,
 			s.Local != LocalSettings{}, s.Compression.setsFixedGrid(),
 			len(s.ForTrainer) > 0},
-		head: s.Head, devices: s.Population == device.Population,
+		head: s.Head, devices: s.Population == device.Population, roundDecay: local.RoundDecay,
 		Local: model.TrainConfig{
-			Epochs: local.Epochs, Rate: local.LearningRate, Optimiser: local.Optimiser,
+			Epochs: cmp.Or(local.Epochs, 1), Rate: local.LearningRate, Optimiser: local.Optimiser,
 			Schedule: local.Schedule, Clip: local.Clip, LogitAdjustment: local.LogitAdjustment,
-			Negatives: local.Negatives,
+			Negatives: local.Negatives, Steps: local.Steps,
 		},
 	}
 	if a.Network, err = spec.Compile(); err != nil {

@@ -51,7 +51,7 @@ func (n sharedNoiseLearner) serverUpdate(
 	if err != nil {
 		return nil, err
 	}
-	step := -n.Local.Rate * p.Clip / float64(grid.Clip) / p.SampleRate
+	step := -n.rateIn(c.Round) * p.Clip / float64(grid.Clip) / p.SampleRate
 	return n.combineGradients(global, state, c, func(int) float64 { return step })
 }
 

@@ -23,8 +23,8 @@ type StrategySettings struct {
 	ServerRate float64 `json:"server_rate,omitempty" yaml:"server_rate" usual:"set by the strategy"`
 	// weight all nodes equally instead of by their number of examples
 	Uniform bool `json:"uniform,omitempty" yaml:"uniform"`
-	// μ, above 0: weight of the proximal term, which keeps nodes close to the global model
-	Mu float64 `json:"mu,omitempty" yaml:"mu"`
+	// μ, at least 0: weight of the proximal term, which keeps nodes close to the global model
+	Mu float64 `json:"mu,omitempty" yaml:"mu" usual:"unset"`
 	// for fedavgm: the server's momentum β, in (0, 1)
 	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"set by the strategy"`
 	// for fedadam and fedyogi: decay of the first moment, in (0, 1)
@@ -178,6 +178,8 @@ func (s StrategySettings) Strategy() (Strategy, error) {
 func (t paramDefaults) resolve(strategy, parameter string, v reflect.Value) error {
 	defaults, taken := t[parameter]
 	switch {
+	case parameter == "mu" && setting.IsExplicitZero(v.Float()):
+		v.SetZero()
 	case v.IsZero() && defaults == required:
 		return setting.At(parameter, fmt.Errorf("%s requires %s, a number above 0", strategy, parameter))
 	case !taken && !v.IsZero():

@@ -68,8 +68,8 @@ type Local struct {
 	// Epochs is the job's number of epochs, which is the same for all nodes. Config.Epochs may be
 	// lower on a slow node.
 	Epochs int
-	// Config holds the job's local training settings. The strategy may change them before it calls
-	// Train.
+	// Config holds the job's local training settings, with this round's learning rate. The strategy
+	// may change them before it calls Train.
 	Config model.TrainConfig
 	// Trained is the result of the latest call to Train.
 	Trained model.Training

@@ -257,7 +257,7 @@ func (a *asyncEngine) start(node int) {
 	d := t.sampler.devices[node]
 	epochs := cmp.Or(f.epochs, t.algorithm.Local.Epochs)
 	f.arrivalTime = a.clock + d.transferSeconds(t.sampler.payload) +
-		d.trainSeconds*float64(epochs*len(t.parts[node]))
+		d.trainSeconds*float64(epochs*t.epochExamples(node))
 	a.busy[node], a.started, a.lastStart = true, a.started+1, a.clock
 	a.pendingSummary.received += t.sampler.payload.down
 	heap.Push(&a.running, f)
@@ -338,8 +338,13 @@ func (a *asyncEngine) trainNext(ctx context.Context) error {
 func (w *worker) trainTask(ctx context.Context, f *asyncTask) error {
 	t := w.trial
 	w.loadExamples("train", f.node, t.parts[f.node])
+	// An asynchronous task belongs to no round, but its learning rate follows its model's version.
+	var round uint64
+	if t.exp.Local.RoundDecay != 0 {
+		round = uint64(f.version + 1)
+	}
 	u, state, err := w.update(ctx, f.node, fedavg.Work{
-		Global: f.model, X: w.x, Y: w.y, Source: w.source, Epochs: f.epochs,
+		Global: f.model, X: w.x, Y: w.y, Source: w.source, Epochs: f.epochs, Round: round,
 		Seed: seeds.Derive("choir/node/v1", t.cfg.Seed, f.name, f.number),
 	})
 	if ctx.Err() != nil {

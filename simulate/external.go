@@ -102,7 +102,9 @@ func (t *trial) setUpTrainers() error {
 		t.trainers.settings, _ = json.Marshal(t.exp.Settings)
 	}
 	cfg.Env = append(singleThreaded(), cfg.Env...)
-	for range t.cfg.Workers {
+	for i := range t.cfg.Workers {
+		cfg := cfg
+		cfg.Env = slices.Concat(cfg.Env, t.cfg.workerEnv(i))
 		p := trainer.New(cfg)
 		p.Output = t.output(fmt.Sprint("trainer-", len(t.trainers.programs)))
 		p.Nodes, p.Trained = t.names, t.trainers.recordMetrics

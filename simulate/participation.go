@@ -117,7 +117,7 @@ func newCohortSampler(t *trial) (*cohortSampler, error) {
 // check validates the fleet's settings against the rest of the experiment.
 func (c *cohortSampler) check() error {
 	t, s := c.trial, &c.trial.exp.Fleet
-	if err := s.check(); err != nil {
+	if err := cmp.Or(t.exp.checkLocalSteps(), s.check()); err != nil {
 		return err
 	}
 	if err := c.checkAsynchronous(); err != nil {
@@ -191,7 +191,8 @@ func (c *cohortSampler) minResponseSeconds() float64 {
 		epochs = min(epochs, 1)
 	}
 	for node, d := range c.devices {
-		minN = min(minN, d.transferSeconds(c.payload)+d.trainSeconds*float64(epochs*len(c.trial.parts[node])))
+		minN = min(minN,
+			d.transferSeconds(c.payload)+d.trainSeconds*float64(epochs*c.trial.epochExamples(node)))
 	}
 	return minN
 }
@@ -377,7 +378,7 @@ func (c *cohortSampler) setArrival(d *sampledNode, round int) {
 		return
 	}
 	s, node := &c.trial.exp.Fleet, c.devices[d.node]
-	epoch := node.trainSeconds * float64(len(c.trial.parts[d.node]))
+	epoch := node.trainSeconds * float64(c.trial.epochExamples(d.node))
 	epochs := cmp.Or(d.epochs, c.trial.algorithm.Local.Epochs)
 	transfer := node.transferSeconds(c.expectedPayload(d.lastRound, round))
 	d.arrivalTime = transfer + float64(epochs)*epoch

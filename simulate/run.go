@@ -58,6 +58,10 @@ type RunConfig struct {
 	// the first round. It may be nil.
 	Stage func(what string)
 
+	// FirstWorker and TotalWorkers give the trainer processes of concurrent runs distinct indices.
+	// This run's indices start at FirstWorker. Both may be 0 for a single run.
+	FirstWorker, TotalWorkers int
+
 	Coordinators int          // number of coordinators (System fidelity only); 0 means 1
 	Log          *slog.Logger // logger for coordinators and nodes; nil discards their logs
 	// Now is the wall clock for the certificates of coordinators and nodes. It must be safe for

@@ -188,7 +188,7 @@ func (m *mathRound) run(
 	}
 	c.Sum, c.Each = t.noiseSum(c.Sum, c.Round), m.updates
 	if t.algorithm.Trusts() {
-		work := fedavg.Work{Global: m.global, Shared: m.shared, Steps: m.steps,
+		work := fedavg.Work{Global: m.global, Shared: m.shared, Steps: m.steps, Round: c.Round,
 			Seed: seeds.Derive("choir/trusted/v1", m.seed, "", uint64(m.number))}
 		if c.Trusted, err = workers[0].rootUpdate(ctx, work); err != nil {
 			return nil, err

@@ -258,12 +258,17 @@ func trainingOf(spec *choirv1.JobSpec) []fact {
 	if compression.Codec != "" {
 		grid = fact{"Codec", compression.Codec}
 	}
+	training := plural(uint32(local.Epochs), "epoch", "epochs")
+	if local.Steps > 0 {
+		training = plural(uint32(local.Steps), "step", "steps")
+	}
+	training += fmt.Sprintf(", batch size %d, learning rate %g", local.Batch, local.LearningRate)
+	if local.RoundDecay > 0 {
+		training += fmt.Sprintf(", multiplied by %g after each round", local.RoundDecay)
+	}
 	return []fact{
 		{"Architecture", architecture},
-		{"Local training",
-			fmt.Sprintf("%s, batch size %d, learning rate %g",
-				plural(uint32(local.Epochs), "epoch", "epochs"),
-				local.Batch, local.LearningRate)},
+		{"Local training", training},
 		{"Strategy", cmp.Or(s.Strategy.Name, "fedavg")},
 		{"Aggregation rule", cmp.Or(s.Robust.Rule, "mean")},
 		grid,

@@ -217,6 +217,8 @@ const (
 	Baskets Feature = V5
 	// HistoryFeatures adds the schema keys history, entity and fromHistory.
 	HistoryFeatures Feature = V5
+	// LocalControls adds the job settings local.steps and local.round_decay, and fedprox with mu: 0.
+	LocalControls Feature = V5
 
 	// Evaluation
 	//

@@ -30,6 +30,7 @@ import json
 import math
 import mmap
 import os
+import pickle
 import random
 import select
 import signal
@@ -111,6 +112,8 @@ class Task:
     """What a node asks for: node, job, round, seed, epochs, batch, learning_rate, mu, deadline.
 
     settings are the job's own, and node_settings the node's. Numbers in metrics go back.
+    state is a dict that the node keeps between rounds. worker is the index of this process among
+    the workers of a simulation.
     """
 
     node = job = loss = ""
@@ -121,12 +124,20 @@ class Task:
     texts = ()  # for each text column that keeps its texts: its name, and its place in the node's rows
     steps = 0  # set it unless torch.optim takes the steps, or there is one for each batch of each epoch
     corrected = False  # set it if the loop adds FedProx's term by itself
+    local_steps = 0  # if not 0, the number of steps to take: epochs is 1, and rows has that many batches
+    worker, workers = int(os.environ.get("CHOIR_WORKER", 0)), int(os.environ.get("CHOIR_WORKERS", 1))
+    _stored_state = b""
 
     def __init__(self, request):
         self.settings, self.node_settings, self.metrics = {}, {}, {}
         self.__dict__.update(request)
         self._start = {}
         self._shift = _File.open(self.shift) if self.shift else None
+
+    @functools.cached_property
+    def state(self):
+        """The dict as this node's last training left it. Its PyTorch tensors are on the CPU."""
+        return pickle.loads(self._stored_state) if self._stored_state else {}
 
     def correction(self, name, values):
         """Returns what the strategy adds to the gradient of a tensor that has these values now.
@@ -149,9 +160,34 @@ class Task:
         return self.mu * (values - start) + shift
 
 
+class _StatePickler(pickle.Pickler):
+    """Stores tensors for the CPU, because the node's next round may run on another device."""
+
+    def reducer_override(self, value):
+        if "torch" not in sys.modules or type(value) is not sys.modules["torch"].Tensor:
+            return NotImplemented
+        copy = value.detach().to("cpu", copy=True)  # a view would store all of its base
+        return copy.requires_grad_(value.requires_grad and value.is_leaf).__reduce_ex__(4)
+
+
+def _encode_state(state):
+    if not isinstance(state, dict):
+        raise ValueError(f"task.state has type {type(state).__name__}; expected a dict")
+    if not state:
+        return b""
+    out = io.BytesIO()
+    try:
+        _StatePickler(out, 4).dump(state)
+    except (pickle.PicklingError, TypeError, AttributeError) as error:
+        raise ValueError(f"task.state cannot be saved: {error}; store numbers, lists, arrays, "
+                         "tensors or a state_dict()") from error
+    return out.getvalue()
+
+
 class Rows:
     """A node's rows. Each loop over them gives batches (x, y) in a new order, as a DataLoader does.
 
+    With task.local_steps, a loop gives exactly that many batches, in a new order for each pass.
     A column that keeps its texts gives a list of strings. If there are several, or other features,
     x is a tuple: these lists in the schema's order, and then the other features.
     """
@@ -161,14 +197,28 @@ class Rows:
     def __init__(self, wire, task, adapter):
         self._wire, self._task, self._adapter, self._epoch = wire, task, adapter, 0
         self.dataset = range(task.rows)  # for len(rows.dataset)
+        self._served = 0  # batches that loops have taken under task.local_steps
 
     def __len__(self):
+        return self._task.local_steps or self._per_pass()
+
+    def _per_pass(self):
         whole, rest = divmod(self._task.rows, self._task.batch)
         return whole if self.drop_last and whole else whole + (rest > 0)
 
     def __iter__(self):
+        return self._steps() if self._task.local_steps else self._pass(len(self))
+
+    def _pass(self, batches):
         self._epoch += 1
-        return self._batches(self._epoch, self._task.batch, len(self))
+        return self._batches(self._epoch, self._task.batch, batches)
+
+    def _steps(self):
+        per_pass = self._per_pass()
+        for left in range(len(self), 0, -per_pass):
+            for batch in self._pass(min(left, per_pass)):
+                self._served += 1
+                yield batch
 
     def _batches(self, epoch, size, most=None):
         for at in range(0, self._task.rows, size)[:most]:
@@ -800,6 +850,8 @@ class _Flower(_Tensors):
     def train(self, file, rows, task):
         config = _Config(server_round=task.round, local_epochs=task.epochs, batch_size=task.batch,
                          lr=task.learning_rate, proximal_mu=task.mu, seed=task.seed)
+        if task.local_steps:
+            config["local_steps"] = task.local_steps
         config.update(task.settings)
         self.model, examples, task.metrics = self._client(task).fit(self.model, config)
         task.corrected = config.mu_read and not task.shift
@@ -1137,6 +1189,7 @@ def _answer(connection, adapter):
                 continue
             if task.model != loaded:  # a name is never used for another model
                 file, loaded = _load(adapter, task, personal), task.model
+            task._stored_state = adapter.state
             rows = Rows(wire, task, adapter) if task.rows else None
             wire.send(*_REQUESTS[task.do](adapter, file, rows, task))
         except Exception as error:
@@ -1171,12 +1224,28 @@ def _train(adapter, file, rows, task):
     if "torch" in sys.modules:
         sys.modules["torch"].manual_seed(task.seed)
     examples = adapter.train(file, rows, task)
+    if task.local_steps:
+        _check_steps(adapter, rows, task)
+    if "state" in vars(task):  # otherwise the loop has not used it, and the stored bytes remain
+        adapter.state = _encode_state(task.state)
     adapter.store(file)
     own = rows is None or isinstance(adapter, _Flower)
     steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
     reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
-             "corrected": task.corrected, **_metrics(task)}
+             "corrected": task.corrected, "local_steps": task.local_steps, **_metrics(task)}
     return reply, b"".join([*map(file.bytes, file.personal), adapter.state])
+
+
+def _check_steps(adapter, rows, task):
+    """Raises unless the loop has taken task.local_steps steps, or that many batches."""
+    served = rows._served if rows else 0
+    if isinstance(adapter, _Flower):
+        if (task.metrics or {}).get("steps") != task.local_steps:
+            raise ValueError(f"local.steps is {task.local_steps}; take as many steps as the config's local_steps "
+                             "(local-steps for @app.train) says, and return their number as the metric steps")
+    elif task.local_steps not in (task.steps, served):
+        raise ValueError(f"local.steps is {task.local_steps}, but choir counted {task.steps or served} steps; "
+                         "loop over rows once, or take task.local_steps steps and set task.steps")
 
 
 def _evaluate(adapter, file, rows, task):

@@ -39,6 +39,10 @@ class Task:
     deadline: float
     shift: str | None
     steps: int
+    local_steps: int
+    worker: int
+    workers: int
+    state: dict[Any, Any]
     corrected: bool
     settings: _Settings
     node_settings: _Settings

@@ -210,6 +210,8 @@ class App(WithContext):
     def train(self, file: _File, rows: Rows | None, task: Task) -> int:
         config = TrainConfig({"lr": task.learning_rate, "local-epochs": task.epochs, "batch-size": task.batch,
                               "proximal-mu": task.mu, "seed": task.seed})
+        if task.local_steps:
+            config["local-steps"] = task.local_steps
         reply, examples = self.send("train", config, task)
         records = list(reply.array_records.values())
         if len(records) != 1:

@@ -116,7 +116,8 @@ class Estimator(_Tensors):
         if rows is None or "train" in _given:
             return super().train(file, rows, task)
         if not self.perceptron:  # the schedule of its rate goes on from round to round
-            self.model.t_ = 1.0 + max(task.round - 1, 0) * task.epochs * task.rows
+            passes, batches = divmod(task.epochs * len(rows), math.ceil(task.rows / task.batch))
+            self.model.t_ = 1.0 + max(task.round - 1, 0) * (passes * task.rows + batches * task.batch)
         for _ in range(task.epochs):
             for x, y in rows:
                 self.model.partial_fit(flat(x), y.astype("int64" if is_classifier(self.model) else "float64"))

@@ -32,14 +32,23 @@ const (
 
 // Divide implements Partitioner.
 func (d Dirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
-	switch {
-	case x.Classes < 2:
-		return nil, errNoLabels
-	case !validConcentration(d.Alpha):
-		return nil, setting.Errorf("alpha", " is %v; expected 0.001 to 1000000", d.Alpha)
+	if err := checkLabelSkew(x, d.Alpha); err != nil {
+		return nil, err
 	}
 	draw := func(nodes int) [][]int32 { return d.draw(x, nodes, rng) }
-	return drawWithMinSize(draw, len(x.Labels), nodes, d.Least, "alpha")
+	return drawWithMinSize(draw, len(x.Labels), nodes, d.Least,
+		"increase alpha, or use kind dirichlet-equal")
+}
+
+// checkLabelSkew returns an error unless label proportions can be drawn with this concentration.
+func checkLabelSkew(x Examples, alpha float64) error {
+	switch {
+	case x.Classes < 2:
+		return errNoLabels
+	case !validConcentration(alpha):
+		return setting.Errorf("alpha", " is %v; expected 0.001 to 1000000", alpha)
+	}
+	return nil
 }
 
 // draw draws one partition without enforcing the minimum size.
@@ -67,7 +76,7 @@ func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 // If all draws fail, the error suggests a lower minimum or a smaller number of nodes. The suggested
 // value is the largest one that worked in a draw.
 func drawWithMinSize(
-	draw func(nodes int) [][]int32, examples, nodes, asked int, parameter string,
+	draw func(nodes int) [][]int32, examples, nodes, asked int, otherFix string,
 ) ([][]int32, error) {
 	minSize := defaultMinSize(asked, examples, nodes)
 	if minSize < 1 || minSize > examples/nodes {
@@ -87,8 +96,8 @@ func drawWithMinSize(
 	if best > 0 {
 		return nil, setting.At("nodes",
 			fmt.Errorf("in all %d random partitions tried, at least one of the %d nodes had fewer than %d "+
-				"examples; set partition.least to %d or less, or increase %s",
-				maxDraws, nodes, minSize, best, parameter))
+				"examples; set partition.least to %d or less, or %s",
+				maxDraws, nodes, minSize, best, otherFix))
 	}
 	fewer := largestFitting(nodes, func(n int) bool {
 		for range drawsPerCandidate {
@@ -104,7 +113,7 @@ func drawWithMinSize(
 	}
 	return nil, setting.At("nodes",
 		fmt.Errorf("in all %d random partitions tried, at least one of the %d nodes had no examples; "+
-			"use at most %d %s, or increase %s", maxDraws, nodes, fewer, noun, parameter))
+			"use at most %d %s, or %s", maxDraws, nodes, fewer, noun, otherFix))
 }
 
 // largestFitting uses binary search to find the largest number below n for which the callback

@@ -28,7 +28,7 @@ var everyKind = []Settings{
 	{}, {Kind: "shards"}, {Kind: "labels", Labels: 3}, {Kind: "dirichlet", Alpha: .3},
 	{Kind: "quantity-dirichlet", Alpha: 2}, {Kind: "quantity-lognormal"},
 	{Kind: "quantity-power-law"}, {Kind: "column", Column: "region"}, {Kind: "column", Column: "all"},
-	{Kind: "natural"}, {Kind: "noise"}, {Kind: "auto"},
+	{Kind: "natural"}, {Kind: "noise"}, {Kind: "auto"}, {Kind: "dirichlet-equal"},
 }
 
 func divide(t *testing.T, s Settings, x Examples, seed uint64) [][]int32 {
@@ -386,7 +386,7 @@ func TestInvalidPartitionsAreRefused(t *testing.T) {
 		{Settings{Kind: "natural"}, Examples{Labels: plain.Labels, Classes: 1, Columns: x.Columns},
 			"owners; use kind: column, and set partition.column to one of all, region"},
 		{Settings{Kind: "iid", Alpha: 1}, x,
-			"alpha does not apply to kind iid, only to dirichlet and quantity-dirichlet"},
+			"alpha does not apply to kind iid, only to dirichlet and dirichlet-equal and quantity-dirichlet"},
 		{Settings{Column: "region"}, x, "column does not apply to kind iid, only to column"},
 		{Settings{Nodes: 2}, Examples{Labels: []int32{0, 3, 1}, Classes: 3},
 			"example 1 has label 3; expected 0 to 2"},

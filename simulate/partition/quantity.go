@@ -28,7 +28,7 @@ func (q QuantityDirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]in
 		return splitBySizes(order,
 			apportion(sampleDirichlet(q.Alpha, nodes, rng), len(order)))
 	}
-	return drawWithMinSize(draw, len(order), nodes, q.Least, "alpha")
+	return drawWithMinSize(draw, len(order), nodes, q.Least, "increase alpha")
 }
 
 // QuantityLogNormal first gives each node a minimum number of random examples (the field Least). It

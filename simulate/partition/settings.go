@@ -24,8 +24,8 @@ type Settings struct {
 	Shards int `json:"shards,omitempty" yaml:"shards" usual:"2"`
 	// For the "labels" partition: the number of labels per node. The default is 2.
 	Labels int `json:"labels,omitempty" yaml:"labels" usual:"2"`
-	// For the "dirichlet" and "quantity-dirichlet" partitions: the concentration parameter. The
-	// default is 0.5.
+	// For the "dirichlet", "dirichlet-equal" and "quantity-dirichlet" partitions: the concentration
+	// parameter. The default is 0.5.
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"0.5"`
 	// For the "quantity-lognormal" partition: the standard deviation of the logarithm of a node's
 	// size. The default is 1.
@@ -61,6 +61,8 @@ var kinds = map[string]kindInfo{
 	"dirichlet": {[]string{"alpha", "least"}, func(s Settings) Partitioner {
 		return Dirichlet{cmp.Or(s.Alpha, .5), s.Least}
 	}},
+	"dirichlet-equal": {[]string{"alpha"},
+		func(s Settings) Partitioner { return equalDirichlet{cmp.Or(s.Alpha, .5)} }},
 	"quantity-dirichlet": {[]string{"alpha", "least"}, func(s Settings) Partitioner {
 		return QuantityDirichlet{cmp.Or(s.Alpha, .5), s.Least}
 	}},

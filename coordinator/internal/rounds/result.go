@@ -144,7 +144,7 @@ func (rs *Rounds) nextModel(
 	if a.Trusts() {
 		x, y = p.rootDataset(x, y)
 		counted.Trusted, err = rs.trustedUpdate(ctx, &a, fedavg.Work{
-			Global: global, Shared: a.Shared(kept), X: x, Y: y, Steps: r.Steps,
+			Global: global, Shared: a.Shared(kept), X: x, Y: y, Steps: r.Steps, Round: r.Number,
 			Seed: seeds.Derive("choir/trusted/v1", r.Seed, "", r.Number),
 		})
 		if err != nil {

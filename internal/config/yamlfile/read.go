@@ -171,8 +171,13 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 // checkZero rejects an explicit 0 for a setting in which 0 means "use the default". For example, a
 // user who writes "momentum: 0" does not expect to get 0.9. A section whose values are all zero is
 // rejected too. zeroDefault is the setting's default, or empty if 0 really means zero.
+// For setting.NoDefault, the 0 is accepted and marked as explicit.
 func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefault string) error {
 	if zeroDefault == "" || !v.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0 {
+		return nil
+	}
+	if zeroDefault == setting.NoDefault {
+		v.SetFloat(setting.ExplicitZero())
 		return nil
 	}
 	return w.fail(n, key, "%s", zeroError(zeroDefault))

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/config/setting"
 	"choir.example/internal/job/mechanism"
 
 	"go.yaml.in/yaml/v4"
@@ -112,7 +113,11 @@ func nodeOfMap(v reflect.Value) *yaml.Node {
 func nodeOfFields(v reflect.Value) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.MappingNode}
 	for _, f := range Fields(v) {
-		if value := nodeOf(f.Value); value != nil {
+		value := nodeOf(f.Value)
+		if f.ZeroDefault == setting.NoDefault && setting.IsExplicitZero(f.Value.Float()) {
+			value = &yaml.Node{Kind: yaml.ScalarNode, Value: "0"}
+		}
+		if value != nil {
 			n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: f.Key},
 				value)
 		}

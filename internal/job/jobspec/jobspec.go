@@ -58,6 +58,8 @@ func Needs(s *fedavg.Settings) uint32 {
 		protocol.SecureAggregation.NeededIf(masks || s.Privacy.Noise != ""),
 		protocol.PrivacyFilters.NeededIf(s.Privacy.Window != 0),
 		protocol.CalibratedClipping.NeededIf(s.Privacy.Clipping != ""),
+		protocol.LocalControls.NeededIf(s.Local.Steps != 0 || s.Local.RoundDecay != 0 ||
+			s.Strategy.Name == "fedprox" && setting.IsExplicitZero(s.Strategy.Mu)),
 		protocol.Devices.NeededIf(s.Population != ""),
 		protocol.CoarseHistograms.NeededIf(s.Compression.Histograms == family.CoarseHistograms),
 	)
@@ -116,7 +118,7 @@ func algorithmFor(
 		err = copyUnchanged(a, spec)
 	}
 	if err == nil {
-		a.WeightCap, a.Recount = spec.WeightCap, spec.EveryRounds
+		a.WeightCap, a.Recount, a.Ends = spec.WeightCap, spec.EveryRounds, spec.Rounds
 		err = cmp.Or(a.Check(), protect.Of(s.Privacy).Check(schema))
 	}
 	if err == nil && schema != nil {

@@ -214,6 +214,9 @@ func (s *Session) Train(
 	q := s.request("train", s.examples(l.Seed).rows)
 	q.Seed, q.Epochs, q.Batch = uint32(l.Seed), l.Epochs, cmp.Or(l.Batch, q.Rows, math.MaxInt32)
 	q.Rate, q.Mu, q.maxReplyBytes = l.Rate, l.Mu, maxPersonal
+	if l.Steps > 0 {
+		q.Epochs, q.LocalSteps = 1, l.Steps
+	}
 	if l.Shift != nil {
 		shift := s.model
 		shift.Params = l.Shift
@@ -234,10 +237,13 @@ func (s *Session) Train(
 			return err
 		}
 		examples = cmp.Or(r.Examples, q.Rows)
-		steps = cmp.Or(r.Steps, q.Epochs*((examples-1)/q.Batch+1))
+		steps = cmp.Or(r.Steps, l.Steps, q.Epochs*((examples-1)/q.Batch+1))
 		switch {
 		case examples < 1 || steps < 1:
 			return errors.New("the process did not report how many examples it trained on")
+		case l.Steps > 0 && r.LocalSteps != l.Steps:
+			return errors.New("the process does not support local.steps; update its choir.py, or use " +
+				"local.epochs")
 		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
 			return errors.New("the process did not apply the strategy's gradient correction; see " +
 				"docs/how-to/trainer.md")

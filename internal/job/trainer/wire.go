@@ -51,6 +51,8 @@ type request struct {
 	Mu     float64 `json:"mu,omitempty"`
 	Shift  string  `json:"shift,omitempty"`
 
+	LocalSteps int `json:"local_steps,omitempty"`
+
 	Args any `json:"args,omitempty"` // arguments of a request to a strategy
 
 	Bytes         int `json:"bytes"`
@@ -74,6 +76,9 @@ type reply struct {
 	Corrected bool    `json:"corrected"`
 	Correct   int     `json:"correct"`
 	Loss      float64 `json:"loss"`
+	// LocalSteps repeats the request's value if the trainer has followed it. Steps may still differ,
+	// for example with gradient accumulation.
+	LocalSteps int `json:"local_steps"`
 	// Metrics should be a JSON object of numbers. Anything else is dropped without failing the
 	// round.
 	Metrics any `json:"metrics"`

@@ -40,6 +40,8 @@ type RunConfig struct {
 
 	inputs map[string]string // digests of the current inputs; nil if they are not known yet
 	isCell bool              // the run is part of a sweep
+
+	firstWorker, totalWorkers int // see simulate.RunConfig.FirstWorker
 }
 
 // RunResult is the outcome of one run.
@@ -54,6 +56,7 @@ type RunResult struct {
 // error.
 func RunOne(ctx context.Context, cfg RunConfig) (*RunResult, error) {
 	sim := cfg.simulation()
+	sim.FirstWorker, sim.TotalWorkers = cfg.firstWorker, cfg.totalWorkers
 	if cfg.Dir == "" {
 		return cfg.train(ctx, &runDir{}, sim)
 	}

@@ -10,6 +10,7 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,8 @@ type Config struct {
 	Shard    Shard   // the share of the sweep's runs to do on this machine
 	Dir      string  // output directory for the runs and the report
 	Fidelity simulate.Fidelity
-	Parallel int             // number of concurrent runs; 0 means one per core
+	Parallel int             // number of concurrent runs; 0 means one per worker
+	Workers  int             // number of workers that the runs share; 0 means one per core
 	Version  string          // version of choir, recorded in the results
 	Loader   *dataset.Loader // loads the data sets; must not be nil
 
@@ -163,16 +165,23 @@ func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
 // By default it starts one run per core, because a single run of a small model is partly
 // single-threaded. If there are fewer runs than cores, each run gets several cores.
 func (s *sweeper) runCells(ctx context.Context, cells []cell) {
-	cores, parallel := runtime.GOMAXPROCS(0), s.cfg.Parallel
+	cores, parallel := cmp.Or(s.cfg.Workers, runtime.GOMAXPROCS(0)), s.cfg.Parallel
 	if parallel == 0 {
 		parallel = max(1, min(cores, len(cells)))
+	}
+	workers := max(1, cores/parallel)
+	free := make(chan int, parallel) // the first index of each unused range of workers
+	for i := range parallel {
+		free <- i * workers
 	}
 	var g errgroup.Group
 	g.SetLimit(parallel)
 	for _, c := range cells {
 		g.Go(func() error {
 			if ctx.Err() == nil {
-				s.runCell(ctx, c, max(1, cores/parallel))
+				first := <-free
+				s.runCell(ctx, c, first, workers, parallel*workers)
+				free <- first
 			}
 			return nil
 		})
@@ -181,10 +190,10 @@ func (s *sweeper) runCells(ctx context.Context, cells []cell) {
 }
 
 // runCell starts or resumes one run (cell) of the sweep.
-func (s *sweeper) runCell(ctx context.Context, c cell, workers int) {
+func (s *sweeper) runCell(ctx context.Context, c cell, firstWorker, workers, totalWorkers int) {
 	dir, lastRound := filepath.Join(s.cfg.Dir, c.dir), 0
 	cfg := s.runConfig(c)
-	cfg.Workers = workers
+	cfg.firstWorker, cfg.Workers, cfg.totalWorkers = firstWorker, workers, totalWorkers
 	cfg.Progress = func(first int, p simulate.Point) {
 		s.addRounds(p.Round-lastRound, max(first-1-lastRound, 0))
 		lastRound = p.Round

@@ -11,7 +11,8 @@ import (
 // constant.
 type Schedule struct {
 	Kind string `json:"kind,omitempty" yaml:"kind"` // One of constant (default), step or cosine.
-	// For kind step: the number of epochs between changes of the learning rate.
+	// For kind step: the number of epochs (with local.steps, of steps) between changes of the
+	// learning rate.
 	Every int `json:"every,omitempty" yaml:"every"`
 	// For kind step: the factor in (0, 1] by which the learning rate is multiplied at each change.
 	Factor float64 `json:"factor,omitempty" yaml:"factor"`

@@ -25,6 +25,10 @@ type TrainConfig struct {
 	Optimiser Optimiser // update rule; its state is reset for each training run
 	Schedule  Schedule  // learning rate schedule
 	Clip      float64   // maximum L2 norm of a batch's gradient; 0 disables clipping
+	// Steps, if not 0, replaces Epochs: gradient descent takes exactly this many steps, and
+	// reshuffles the examples for each pass. Schedule then treats each step as an epoch. Private
+	// training uses Private.Steps instead.
+	Steps int
 	// LogitAdjustment adds the log of each class's frequency to its logit when computing the loss,
 	// but not when predicting. The model then predicts as if all classes were equally frequent. It
 	// requires the softmax loss.
@@ -60,6 +64,8 @@ func (cfg *TrainConfig) Validate() error {
 		return fmt.Errorf("the learning rate is %v; expected a finite number of at least 0", cfg.Rate)
 	case cfg.Epochs < 0:
 		return fmt.Errorf("the number of epochs is %d; expected at least 0", cfg.Epochs)
+	case cfg.Steps < 0:
+		return setting.Errorf("steps", " is %d; expected at least 1", cfg.Steps)
 	case cfg.Negatives < 0 || cfg.Negatives > MaxWidth:
 		return setting.Errorf("negatives", " is %d; expected 0 to %d", cfg.Negatives, MaxWidth)
 	case cfg.Negatives > 0 && cfg.LogitAdjustment:
@@ -82,8 +88,8 @@ func (cfg *TrainConfig) countsClasses() bool { return cfg.LogitAdjustment || cfg
 // Training is the result of a training run.
 type Training struct {
 	Steps int
-	// Loss is the mean loss in the last epoch. Each example's loss is measured before the step that
-	// trains on it.
+	// Loss is the mean loss in the last epoch, or in all steps if TrainConfig.Steps is set. Each
+	// example's loss is measured before the step that trains on it.
 	Loss float64
 }
 
@@ -251,7 +257,12 @@ func (t *Trainer) epochs(
 		batch = examples
 	}
 	perEpoch := (examples + batch - 1) / batch
-	for epoch := range cfg.Epochs {
+	steps := cfg.Epochs * perEpoch
+	if cfg.Steps > 0 {
+		steps, perEpoch = cfg.Steps, 1
+	}
+	sum, seen := 0.0, 0
+	for epoch := 0; done.Steps < steps; epoch++ {
 		if cfg.Redraw != nil {
 			cfg.Redraw(epoch)
 			if err := t.checkIDs(0, x); err != nil {
@@ -259,15 +270,17 @@ func (t *Trainer) epochs(
 			}
 		}
 		from.Begin(t.rng)
-		sum := 0.0
-		for at := 0; at < examples; at += batch {
+		if cfg.Steps == 0 {
+			sum, seen = 0, 0
+		}
+		for at := 0; at < examples && done.Steps < steps; at += batch {
 			if err := ctx.Err(); err != nil {
 				return done, fmt.Errorf("stopped after %d steps: %w", done.Steps, err)
 			}
 			if cfg.Pause != nil {
 				cfg.Pause()
 			}
-			rate := cfg.Rate * cfg.Schedule.at(done.Steps, cfg.Epochs*perEpoch, perEpoch)
+			rate := cfg.Rate * cfg.Schedule.at(done.Steps, steps, perEpoch)
 			rows := min(batch, examples-at)
 			loss, err := t.step(params, from, rows, rate, done.Steps+1, cfg)
 			if err != nil {
@@ -279,8 +292,9 @@ func (t *Trainer) epochs(
 			}
 			done.Steps++
 			sum += loss * float64(rows)
+			seen += rows
 		}
-		done.Loss = sum / float64(examples)
+		done.Loss = sum / float64(seen)
 	}
 	return done, nil
 }

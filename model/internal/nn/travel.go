@@ -35,6 +35,9 @@ func (cfg *TrainConfig) Travel(steps int, pull float64) (float64, error) {
 		keep = cmp.Or(o.Momentum, .9)
 	}
 	perEpoch := max(steps/max(cfg.Epochs, 1), 1)
+	if cfg.Steps > 0 {
+		perEpoch = 1
+	}
 	distance, velocity := 0., 0.
 	for step := range steps {
 		gradient := 1 - pull*distance

@@ -97,6 +97,12 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 	if e.overrides("cohort.nodes") {
 		x.Cohort.Share = 0
 	}
+	if e.overrides("local.steps") {
+		x.Local.Epochs = 0
+	}
+	if e.overrides("local.epochs") {
+		x.Local.Steps = 0
+	}
 	if name := e.overridden().Strategy.Name; x.Strategy.Name == ExternalStrategy &&
 		name != "" && name != ExternalStrategy {
 		x.Strategy.Command, x.Strategy.Dir, x.Strategy.Settings = nil, "", nil
@@ -105,6 +111,9 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 		if err := yamlfile.Set(c.Flag, c.Text, &x); err != nil {
 			return x, err
 		}
+	}
+	if x.Strategy.Name != "fedprox" && x.Strategy.Mu == 0 {
+		x.Strategy.Mu = 0 // only for fedprox is setting.ExplicitZero part of a run's identity
 	}
 	for _, c := range e.Overrides {
 		if err := yamlfile.CheckZeros(c.Flag, c.Text, &x); err != nil {

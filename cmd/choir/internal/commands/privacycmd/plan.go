@@ -145,7 +145,7 @@ func (c *planCommand) experimentOfJob(
 // differential privacy.
 func withEpsilon(x simulate.Experiment, epsilon float64) simulate.Experiment {
 	if x.Privacy.Protects() != (epsilon > 0) {
-		x.Privacy, x.Local.Epochs, x.Local.Batch = fedavg.Privacy{}, 0, 0
+		x.Privacy, x.Local.Epochs, x.Local.Steps, x.Local.Batch = fedavg.Privacy{}, 0, 0, 0
 	}
 	p := &x.Privacy
 	if epsilon > 0 {

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/fedavg"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/sweep"
 )
@@ -103,7 +104,9 @@ func (f *gridFlags) triesStrategies() bool {
 func setStrategyDefaults(s *fedavg.StrategySettings) {
 	switch s.Name {
 	case "fedprox":
-		s.Mu = cmp.Or(s.Mu, .01)
+		if !setting.IsExplicitZero(s.Mu) {
+			s.Mu = cmp.Or(s.Mu, .01)
+		}
 	case "q-fedavg":
 		s.Q = cmp.Or(s.Q, .1)
 	}

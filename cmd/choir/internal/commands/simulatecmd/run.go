@@ -23,6 +23,7 @@ type runCommand struct {
 	experimentfile.Flags
 	cli.OutputFlag
 	mlflow.Flag
+	workersFlag
 	Seed     *uint64 `help:"Random seed. Default: the experiment's first seed, or 0." placeholder:"N"`
 	Fidelity string  `help:"How to simulate (${enum}): math calls the algorithm directly; system runs real coordinators and nodes." enum:"math,system" default:"math"`
 	Out      string  `help:"Write all output files to DIR, which must be empty or not exist. Default: write only the HTML report, to a temporary file." placeholder:"DIR" type:"path"`
@@ -92,6 +93,9 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	if c.Resume && c.Out == "" {
 		return usererr.Usage("--resume requires --out with the directory of the run", "")
 	}
+	if err := c.checkWorkers(1); err != nil {
+		return err
+	}
 	if c.AllowChangedCode && !c.Resume {
 		return usererr.Usage("--allow-changed-code requires --resume", "")
 	}
@@ -127,7 +131,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 			// before the first round.
 			meter = cli.NewMeter(t.Err, x.Name)
 		},
-		Opened: track.opened,
+		Opened: track.opened, Workers: c.Workers,
 		Progress: func(first int, p simulate.Point) {
 			stages.End()
 			track.report(p)

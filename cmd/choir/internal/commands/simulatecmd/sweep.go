@@ -18,11 +18,12 @@ import (
 // sweepCommand implements `choir simulate sweep`.
 type sweepCommand struct {
 	gridFlags
+	workersFlag
 	cli.OutputFlag
 	Fidelity string `help:"How to simulate (${enum}): math calls the algorithm directly; system runs real coordinators and nodes." enum:"math,system" default:"math"`
 	Out      string `help:"Output directory for the report and for one subdirectory per run." placeholder:"DIR" type:"path" required:""`
 	Shard    string `help:"Run only shard I of N. Default: the shard set by a Kubernetes Indexed Job or a Slurm array, otherwise the whole sweep." placeholder:"I/N"`
-	Parallel int    `help:"Number of runs (cells) to execute at the same time; they share the CPU cores. Default: one per core." placeholder:"N"`
+	Parallel int    `help:"Number of runs (cells) to execute at the same time; they share the workers. Default: one per worker." placeholder:"N"`
 	changedCodeFlag
 }
 
@@ -57,6 +58,9 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 	if c.Parallel < 0 || c.Parallel > 1024 {
 		return usererr.Usage(fmt.Sprintf("--parallel is %d; expected 1 to 1024", c.Parallel), "")
 	}
+	if err := c.checkWorkers(c.Parallel); err != nil {
+		return err
+	}
 	setups, sources, err := c.setups()
 	if err != nil {
 		return err
@@ -71,7 +75,7 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 	loader := experimentfile.NewLoader(ctx, t)
 	r, err := sweep.Run(ctx, sweep.Config{
 		Setups: setups, Shard: shard.Shard, Dir: c.Out, Fidelity: simulate.Fidelity(c.Fidelity),
-		Parallel: c.Parallel, Version: string(version),
+		Parallel: c.Parallel, Workers: c.Workers, Version: string(version),
 		Loader: &loader.Loader, PackModel: loader.Attach, AllowChangedCode: c.AllowChangedCode,
 		Planned: func(cells, total int) {
 			if shard.Count > 1 {

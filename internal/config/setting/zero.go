@@ -1,0 +1,14 @@
+package setting
+
+import "math"
+
+// NoDefault is the `usual` tag of a float field for which an explicit 0 differs from an absent key.
+// Such a 0 is stored as ExplicitZero.
+const NoDefault = "unset"
+
+// ExplicitZero returns the value that represents a 0 written by the user. It is negative zero, so
+// it equals 0 in comparisons and arithmetic, and the field remains a plain float64.
+func ExplicitZero() float64 { return math.Copysign(0, -1) }
+
+// IsExplicitZero reports whether x is ExplicitZero rather than the zero value of an absent key.
+func IsExplicitZero(x float64) bool { return x == 0 && math.Signbit(x) }

@@ -1,0 +1,39 @@
+//go:build unix
+
+package trainer
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/tier"
+	"choir.example/model"
+)
+
+func TestLocalStepsAndEmptyState(t *testing.T) {
+	tier.Programs.Require(t)
+	command, start := python.Trainer(t, t.TempDir(), "json", faulty)
+	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
+	for _, c := range []struct{ code, failure string }{
+		{"assert [len(y) for x, y in rows] * task.epochs == [2, 1, 2, 1, 2, 1, 2]", ""},
+		{"rows.drop_last = True; assert [len(y) for x, y in rows] == [2] * 7", ""},
+		{"assert len({str(x) for x, y in rows}) > 2", ""}, // passes differ in their order
+		{"task.steps = task.local_steps; assert task.state == {}", ""},
+		{"pass", "local.steps is 7, but choir counted 0 steps"},
+		{"list(rows), list(rows)", "choir counted 14 steps"},
+		{"task.local_steps = 0; task.steps = 7", "update its choir.py"}, // as an older file replies
+		{"list(rows); task.state['f'] = sys.stdin", "task.state cannot be saved"},
+		{"list(rows); task.state = 1", "expected a dict"},
+	} {
+		s, _, err := trained(t.Context(), p, m, c.code, fedavg.LocalConfig{Epochs: 3, Steps: 7, Batch: 2})
+		if (err == nil) != (c.failure == "") || !strings.Contains(fmt.Sprint(err), c.failure) {
+			t.Errorf("%s: got %v, want %q", c.code, err, c.failure)
+		}
+		if len(s.Personal) > 0 {
+			t.Errorf("%s: an empty state takes %d bytes", c.code, len(s.Personal))
+		}
+	}
+}
