@@ -167,6 +167,9 @@ func TestParametersAreFields(t *testing.T) {
 		}
 	}
 	delete(fields, "name")
+	for _, parameter := range externalParams {
+		fields[parameter] = true
+	}
 	for parameter, taken := range fields {
 		if !taken {
 			t.Errorf("nobody takes %s", parameter)

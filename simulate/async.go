@@ -257,7 +257,7 @@ func (a *asyncEngine) start(node int) {
 	d := t.sampler.devices[node]
 	epochs := cmp.Or(f.epochs, t.algorithm.Local.Epochs)
 	f.arrivalTime = a.clock + d.transferSeconds(t.sampler.payload) +
-		d.trainSeconds*float64(epochs*t.epochExamples(node))
+		d.trainSeconds*float64(epochs*t.epochExamples(node, nil))
 	a.busy[node], a.started, a.lastStart = true, a.started+1, a.clock
 	a.pendingSummary.received += t.sampler.payload.down
 	heap.Push(&a.running, f)

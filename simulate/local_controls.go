@@ -7,10 +7,11 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// epochExamples returns the number of examples that a node processes in one epoch. With
-// local.steps, all steps of a round count as one epoch.
-func (t *trial) epochExamples(node int) int {
-	n, local, batch := len(t.parts[node]), &t.algorithm.Local, t.algorithm.Batch
+// epochExamples returns the number of examples that a node processes in one epoch. If the node
+// takes a fixed number of steps, all of them count as one epoch. The assignment may be nil.
+func (t *trial) epochExamples(node int, a *assignment) int {
+	n, local, batch := len(t.parts[node]), t.algorithm.Local, t.algorithm.Batch
+	a.apply(&local)
 	if local.Steps == 0 {
 		return n
 	}

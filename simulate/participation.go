@@ -192,7 +192,7 @@ func (c *cohortSampler) minResponseSeconds() float64 {
 	}
 	for node, d := range c.devices {
 		minN = min(minN,
-			d.transferSeconds(c.payload)+d.trainSeconds*float64(epochs*c.trial.epochExamples(node)))
+			d.transferSeconds(c.payload)+d.trainSeconds*float64(epochs*c.trial.epochExamples(node, nil)))
 	}
 	return minN
 }
@@ -378,7 +378,7 @@ func (c *cohortSampler) setArrival(d *sampledNode, round int) {
 		return
 	}
 	s, node := &c.trial.exp.Fleet, c.devices[d.node]
-	epoch := node.trainSeconds * float64(c.trial.epochExamples(d.node))
+	epoch := node.trainSeconds * float64(c.trial.epochExamples(d.node, d.assignment))
 	epochs := cmp.Or(d.epochs, c.trial.algorithm.Local.Epochs)
 	transfer := node.transferSeconds(c.expectedPayload(d.lastRound, round))
 	d.arrivalTime = transfer + float64(epochs)*epoch

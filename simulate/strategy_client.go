@@ -3,6 +3,7 @@ package simulate
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -10,6 +11,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/trainer"
+	"choir.example/model"
 )
 
 // assignment holds an external strategy's settings for one node in one round, and receives that
@@ -54,11 +56,29 @@ func (t *trial) newAssignment(settings map[string]json.RawMessage) (_ *assignmen
 			return nil, fmt.Errorf("%s is %.40s; expected %s", key, settings[key], expected)
 		}
 	}
-	if a.epochs > 0 && a.steps > 0 {
+	switch {
+	case a.steps == 0:
+	case a.epochs > 0:
 		return nil, fmt.Errorf("epochs is %d and steps is %d; set only one of them", a.epochs, a.steps)
+	case t.exp.Fleet.Partial:
+		return nil, errors.New("fleet.partial lets slow nodes run fewer epochs; set epochs, not steps")
+	default:
+		a.epochs = 1 // see epochExamples
 	}
 	a.forTrainer, err = json.Marshal(merged)
 	return a, err
+}
+
+// apply overrides the learning rate and the steps. The epochs come from the participant, because
+// a straggler may finish fewer. A nil assignment changes nothing.
+func (a *assignment) apply(cfg *model.TrainConfig) {
+	if a == nil {
+		return
+	}
+	cfg.Rate = cmp.Or(a.rate, cfg.Rate)
+	if a.epochs > 0 {
+		cfg.Steps = a.steps
+	}
 }
 
 // configure passes the settings to a trainer. A nil assignment changes nothing.
@@ -85,12 +105,8 @@ type assignedTraining struct {
 // Local implements fedavg.Strategy.
 func (s assignedTraining) Local(l *fedavg.Local) error {
 	a := s.worker.assignment
-	l.Config.Rate = cmp.Or(a.rate, l.Config.Rate)
-	train := fedavg.FedAvg{}.Local
-	if a.mu > 0 {
-		train = fedavg.FedProx{Mu: a.mu}.Local
-	}
-	if err := train(l); err != nil {
+	a.apply(&l.Config)
+	if err := (fedavg.FedProx{Mu: a.mu}).Local(l); err != nil {
 		return err
 	}
 	a.metrics["steps"] = l.Trained.Steps

@@ -68,6 +68,14 @@ choir.serve_strategy(fedavg, select=lambda model, s: {c: s.settings for c in s.s
 		x.Local.LearningRate, x.Local.Epochs = .03, 4
 		x.Strategy = fedavg.StrategySettings{Name: "fedprox", Mu: .5}
 		checkSameRounds(t, external, x)
+
+		x.Fleet.Speed.Examples, external.Fleet.Speed.Examples = 10, 10
+		external.Local.Epochs, external.Local.Steps = 0, 2
+		checkSameRounds(t, external, x)
+
+		external.Strategy.Settings = map[string]any{"learning_rate": .03, "steps": 7, "mu": .5}
+		external.Local.Epochs, external.Local.Steps, x.Local.Epochs, x.Local.Steps = 3, 0, 0, 7
+		checkSameRounds(t, external, x)
 	}
 }
 
@@ -131,7 +139,12 @@ func TestPythonStrategyResumesWithState(t *testing.T) {
 	tier.Python.Require(t)
 	timed := withCodec(small())
 	timed.Fleet.Speed = SpeedSettings{Examples: 10, Spread: 1}
-	for _, x := range []Experiment{timed, counting(t, "count")} {
+	withState := withTrainer(t, counting(t), "json", strings.Replace(counter, "    return 1\n", `
+    task.state["sum"] = task.state.get("sum", 0) + model["w"][0]
+    model["w"][0] += task.state["sum"]
+    return 1
+`, 1))
+	for _, x := range []Experiment{timed, counting(t, "count"), withState} {
 		checkResumes(t, withPythonStrategy(t, x,
 			statefulStrategy+"choir.serve_strategy(aggregate, select=select)"))
 	}

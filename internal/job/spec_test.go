@@ -31,6 +31,8 @@ var otherValues = map[string]any{
 	"duration":     new(time.Minute),
 	"personalise":  new(true),
 	"gate_answers": new(true),
+
+	"strategy.settings": map[string]any{"a": 1.0},
 }
 
 // change sets a key to a different value. For a section, it changes every key.

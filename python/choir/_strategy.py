@@ -44,7 +44,7 @@ class Server:
         self.sampled: list[int] = []
         self.trainers = False
         self.fixed: Arrays = {}
-        self._order: list[str] = []  # the names of all tensors, in the order of Flower's lists
+        self._order: list[str] = []  # the names of all tensors, in the model's own order
 
 
 class Update:
@@ -105,13 +105,12 @@ def serve_strategy(aggregate: Aggregate | object, *, select: Select | None = Non
 class _Layout:
     """Converts between named arrays and the flat float32 vectors of the protocol."""
 
-    def __init__(self, shapes: Iterable[tuple[str, list[int]]]) -> None:
+    def __init__(self, shapes: Iterable[tuple[str, list[int]]], order: list[str]) -> None:
         self._parts, self._size = {}, 0
         for name, shape in shapes:
             self._parts[name] = slice(self._size, self._size + math.prod(shape)), tuple(shape)
             self._size += math.prod(shape)
-        if all(map(str.isdecimal, self._parts)):
-            self._parts = {name: self._parts[name] for name in sorted(self._parts, key=int)}
+        self._parts = {name: self._parts[name] for name in [*order, *self._parts] if name in self._parts}
 
     def views(self, body: Any) -> Arrays:
         vector = np.frombuffer(body, np.float32)
@@ -144,7 +143,7 @@ class _Service:
     def __init__(self, aggregate: Aggregate, select: Select | None, start: Start | None) -> None:
         self._aggregate, self._select, self._start = aggregate, select, start
         self._server = Server({}, [])
-        self._layout = _Layout([])
+        self._layout = _Layout([], [])
         self._model = bytearray()
         self._updates: list[Update] = []
         self._warnings: list[str] = []
@@ -161,13 +160,14 @@ class _Service:
         args = request["args"]
         self._server = Server(args.get("settings", {}), args["examples"])
         if "model" not in request:
-            self._layout = _Layout((tensor["name"], tensor["shape"]) for tensor in args["tensors"])
-            self._server._order = [tensor["name"] for tensor in args["tensors"]]
+            shapes = {tensor["name"]: tensor["shape"] for tensor in args["tensors"]}
+            self._server._order = list(shapes)
+            self._layout = _Layout(shapes.items(), self._server._order)
             return
         self._server._order = _saved_order(args["source"])
         file = _File.open(request["model"])
         trained = sorted(file.trained, key=lambda name: file.heads[name]["data_offsets"])
-        self._layout = _Layout((name, file.heads[name]["shape"]) for name in trained)
+        self._layout = _Layout(((name, file.heads[name]["shape"]) for name in trained), self._server._order)
         self._server.trainers = True
         self._server.fixed = {name: file.numpy(name).copy() for name, head in file.heads.items()
                               if name not in file.trained and head["dtype"] != "BF16"}  # NumPy lacks bfloat16
