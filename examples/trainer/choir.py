@@ -101,7 +101,8 @@ def serve(model=None, example=None, *, start=None, freeze=True):
 
 def __getattr__(name):
     """Imports the names for simulations on first use, because this file also works alone."""
-    module = {"serve_strategy": "_strategy", "Server": "_strategy", "Update": "_strategy"}.get(name)
+    module = {"serve_strategy": "_strategy", "Server": "_strategy", "Update": "_strategy",
+              "simulate": "_simulate", "SimulationError": "_simulate"}.get(name)
     if module is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     _need_wheel(f"choir.{name}")

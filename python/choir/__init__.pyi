@@ -6,6 +6,8 @@ from typing import Any, TypeVar
 
 from typing_extensions import TypeAlias
 
+from ._simulate import SimulationError as SimulationError
+from ._simulate import simulate as simulate
 from ._strategy import Server as Server
 from ._strategy import Update as Update
 from ._strategy import serve_strategy as serve_strategy
