@@ -71,15 +71,19 @@ func (s *externalStrategy) start(ctx context.Context, params []float32) ([]float
 	if from := s.trial.cfg.Start; from != nil {
 		return params, s.restore(ctx, from)
 	}
-	vector := s.gather(params)
-	if err := s.program.Start(ctx, s.trial.seed(0), vector); err != nil {
+	if err := s.program.Start(ctx, s.trial.seed(0), s.gather(params)); err != nil {
 		return nil, err
 	}
-	params = slices.Clone(params)
+	return s.merged(params), nil
+}
+
+// merged returns a copy of params with the trained parameters that the program last returned.
+func (s *externalStrategy) merged(params []float32) []float32 {
+	params, vector := slices.Clone(params), s.vector
 	for _, r := range s.trained {
 		vector = vector[copy(params[r.From:r.To], vector):]
 	}
-	return params, nil
+	return params
 }
 
 // gather returns the trained parameters. The result is valid until the next call.
@@ -143,10 +147,15 @@ func (s *externalStrategy) aggregates(m *mathRound) bool {
 	return s != nil && !s.trial.algorithm.Counts(uint64(m.number))
 }
 
-// add sends a node's update to the program. Workers call it concurrently. s may be nil.
-func (s *externalStrategy) add(
-	ctx context.Context, m *mathRound, w *worker, p participant, u *fedavg.Update,
-) error {
+// replacesSum reports whether a round needs no sum of its updates. The adaptive codec and separate
+// running statistics need one even if the program aggregates. s may be nil.
+func (s *externalStrategy) replacesSum(m *mathRound) bool {
+	return s.aggregates(m) && !s.trial.algorithm.Adaptive &&
+		(s.trial.trainers == nil || len(s.trial.trainers.runningStats) == 0)
+}
+
+// add stores a node's update for the program. Workers call it concurrently. s may be nil.
+func (s *externalStrategy) add(m *mathRound, w *worker, p participant, u *fedavg.Update) error {
 	if !s.aggregates(m) {
 		return nil
 	}
@@ -155,10 +164,10 @@ func (s *externalStrategy) add(
 	}
 	kernel.FromFixed(w.delta, u.Vectors[0], s.trial.algorithm.At(m.steps).GridOf(0).Step())
 	c := trainer.Contribution{Client: p.node, Weight: u.Weight, Metrics: p.assignment.metrics}
-	return s.program.Add(ctx, c, w.delta)
+	return s.program.Add(c, w.delta)
 }
 
-// aggregate has the program compute the model that Server passes on. s may be nil.
+// aggregate has the program compute the model that Server or merged passes on. s may be nil.
 func (s *externalStrategy) aggregate(ctx context.Context, m *mathRound) error {
 	if !s.aggregates(m) {
 		return nil

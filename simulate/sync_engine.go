@@ -1,7 +1,6 @@
 package simulate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -182,7 +181,7 @@ func (m *mathRound) run(
 	c := fedavg.Counted{Sum: sums[0], Fleet: len(t.parts), Seed: m.seed, Round: uint64(m.number)}
 	var err error
 	if m.needsAllUpdates {
-		if c.Sum, err = m.addCollected(ctx, t, workers[0]); err != nil {
+		if c.Sum, err = m.addCollected(t, workers[0]); err != nil {
 			return nil, err
 		}
 	}
@@ -197,6 +196,9 @@ func (m *mathRound) run(
 	if err := t.strategy.aggregate(ctx, m); err != nil {
 		return nil, err
 	}
+	if t.strategy.replacesSum(m) {
+		return t.strategy.merged(m.global), nil
+	}
 	a := t.algorithm.At(m.steps)
 	// Choose the step sizes of the next round's quantisation grid. Skip this in a masked round,
 	// where the aggregator has already chosen them.
@@ -207,14 +209,14 @@ func (m *mathRound) run(
 }
 
 // addCollected lets the Byzantine nodes forge their updates, and then sums all updates.
-func (m *mathRound) addCollected(ctx context.Context, t *trial, w *worker) (*fedavg.Sum, error) {
+func (m *mathRound) addCollected(t *trial, w *worker) (*fedavg.Sum, error) {
 	if t.attack != nil {
 		if err := t.forge(m.number, m.steps, m.updates); err != nil {
 			return nil, err
 		}
 	}
 	for i, u := range m.updates {
-		if err := t.strategy.add(ctx, m, w, m.sampled[i], u.Update); err != nil {
+		if err := t.strategy.add(m, w, m.sampled[i], u.Update); err != nil {
 			return nil, err
 		}
 	}
@@ -287,7 +289,10 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		}
 		if err == nil && !m.needsAllUpdates {
 			w.trial.sent.Add(int64(u.Bytes()))
-			err = cmp.Or(w.sum.AddWithin(u, w.client.Changed()), w.trial.strategy.add(ctx, m, w, p, u))
+			err = w.trial.strategy.add(m, w, p, u)
+			if err == nil && !w.trial.strategy.replacesSum(m) {
+				err = w.sum.AddWithin(u, w.client.Changed())
+			}
 		}
 		if err != nil {
 			m.errs[i] = err

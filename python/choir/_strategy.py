@@ -145,7 +145,6 @@ class _Service:
         self._server = Server({}, [])
         self._layout = _Layout([], [])
         self._model = bytearray()
-        self._updates: list[Update] = []
         self._warnings: list[str] = []
 
     def handle(self, request: Request, body: bytearray) -> bytes:
@@ -188,12 +187,13 @@ class _Service:
                             "settings": _scalars(chosen[client]) if isinstance(chosen, Mapping) else {}}
                            for client in chosen]).encode()
 
-    def on_add(self, request: Request, body: bytearray) -> None:
-        views = self._layout.views
-        self._updates.append(Update(**request["args"], delta=views(body), start=views(self._model)))
-
-    def on_aggregate(self, *_: object) -> bytearray:
-        updates, self._updates = sorted(self._updates, key=lambda update: update.client), []
+    def on_aggregate(self, request: Request, _: bytearray) -> bytearray:
+        views, updates = self._layout.views, []
+        with open(request["args"]["deltas"], "rb") as file:
+            for about in request["args"]["updates"]:
+                delta = np.fromfile(file, np.float32, len(self._model) // 4)
+                updates.append(Update(**about, delta=views(delta), start=views(self._model)))
+        updates.sort(key=lambda update: update.client)
         return self._layout.encode(self._call(self._aggregate, updates))
 
     def on_report(self, *_: object) -> bytes:

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
+	"sync"
 
 	"choir.example/internal/encoding/raw"
 	"choir.example/model"
@@ -13,8 +15,15 @@ import (
 
 // Strategy talks to a program that selects the clients of a simulation and aggregates their
 // updates. docs/how-to/strategy.md describes the requests. Models and deltas are flat vectors of
-// the parameters that clients train. Its methods are safe for concurrent use.
-type Strategy struct{ *Program }
+// the parameters that clients train. Only Add is safe for concurrent use.
+type Strategy struct {
+	*Program
+	// deltas holds the round's updates. With a file, a worker does not wait for the program.
+	deltas *os.File
+
+	mu    sync.Mutex     // guards added during calls to Add
+	added []Contribution // in the order of their deltas
+}
 
 // Tensor describes the next part of a flat vector.
 type Tensor struct {
@@ -58,7 +67,14 @@ type Report struct {
 }
 
 // SetUp starts the program. It must precede all other requests.
-func (s Strategy) SetUp(ctx context.Context, setup Setup) error {
+func (s *Strategy) SetUp(ctx context.Context, setup Setup) error {
+	path, err := s.newPath(".deltas")
+	if err == nil {
+		s.deltas, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	}
+	if err != nil {
+		return err
+	}
 	q := &request{Do: "setup", Args: setup}
 	if setup.External != nil {
 		f, _, err := s.write(setup.External)
@@ -72,18 +88,18 @@ func (s Strategy) SetUp(ctx context.Context, setup Setup) error {
 }
 
 // Start begins a new run, and overwrites params with the strategy's initial model.
-func (s Strategy) Start(ctx context.Context, seed uint64, params []float32) error {
+func (s *Strategy) Start(ctx context.Context, seed uint64, params []float32) error {
 	q := &request{Do: "start", Seed: uint32(seed), body: raw.Bytes(params)}
 	return s.call(ctx, q, intoModel(params))
 }
 
 // Restore resumes a run from the result of Save.
-func (s Strategy) Restore(ctx context.Context, state []byte) error {
+func (s *Strategy) Restore(ctx context.Context, state []byte) error {
 	return s.call(ctx, &request{Do: "restore", body: state}, nil)
 }
 
 // Save returns the state that the strategy keeps between rounds.
-func (s Strategy) Save(ctx context.Context) (state []byte, err error) {
+func (s *Strategy) Save(ctx context.Context) (state []byte, err error) {
 	err = s.call(ctx, &request{Do: "save"}, func(body []byte) error {
 		state = body
 		return nil
@@ -92,7 +108,7 @@ func (s Strategy) Save(ctx context.Context) (state []byte, err error) {
 }
 
 // Select begins a round with the given model, and returns the round's clients.
-func (s Strategy) Select(
+func (s *Strategy) Select(
 	ctx context.Context, round, seed uint64, params []float32, from Candidates,
 ) (selected []Selected, err error) {
 	q := &request{Do: "select", Caller: Caller{Round: round}, Seed: uint32(seed), Args: from,
@@ -101,24 +117,41 @@ func (s Strategy) Select(
 	return selected, err
 }
 
-// Add sends one update of the current round. The order of the calls does not matter.
-func (s Strategy) Add(ctx context.Context, c Contribution, delta []float32) error {
-	return s.call(ctx, &request{Do: "add", Args: c, body: raw.Bytes(delta)}, nil)
+// Add stores one update of the current round. The order of the calls does not matter.
+func (s *Strategy) Add(c Contribution, delta []float32) error {
+	s.mu.Lock()
+	offset := 4 * int64(len(s.added)) * int64(len(delta))
+	s.added = append(s.added, c)
+	s.mu.Unlock()
+	if _, err := s.deltas.WriteAt(raw.Bytes(delta), offset); err != nil {
+		return fmt.Errorf("store an update for the strategy: %w", err)
+	}
+	return nil
 }
 
-// Aggregate writes the round's resulting model to next.
-func (s Strategy) Aggregate(ctx context.Context, next []float32) error {
-	return s.call(ctx, &request{Do: "aggregate"}, intoModel(next))
+// Aggregate sends the stored updates, and writes the resulting model to next.
+func (s *Strategy) Aggregate(ctx context.Context, next []float32) error {
+	args := map[string]any{"updates": s.added, "deltas": s.deltas.Name()}
+	s.added = nil
+	return s.call(ctx, &request{Do: "aggregate", Args: args}, intoModel(next))
+}
+
+// Close terminates the program and removes its files.
+func (s *Strategy) Close() error {
+	if s.deltas != nil {
+		remove(s.deltas)
+	}
+	return s.Program.Close()
 }
 
 // Report ends a round.
-func (s Strategy) Report(ctx context.Context) (r Report, err error) {
+func (s *Strategy) Report(ctx context.Context) (r Report, err error) {
 	err = s.call(ctx, &request{Do: "report"}, intoJSON(&r))
 	return r, err
 }
 
 // call sends a request, and passes the reply's body to decode, which may be nil.
-func (s Strategy) call(ctx context.Context, q *request, decode func([]byte) error) error {
+func (s *Strategy) call(ctx context.Context, q *request, decode func([]byte) error) error {
 	q.maxReplyBytes = math.MaxInt32
 	err := s.do(ctx, Caller{}, func(c *process) error {
 		r, err := c.roundTrip(ctx, q, nil)
