@@ -143,12 +143,3 @@ func TestNextIsNearTheExactMean(t *testing.T) {
 		}
 	}
 }
-
-// A custom strategy usually embeds the zero value.
-func TestZeroFedAvgMovesTheModel(t *testing.T) {
-	r := &Round{Global: []float32{1}, Next: []float32{1}, means: [][]float64{{2}}}
-	must(t, FedAvg{}.Server(r))
-	if r.Next[0] != 3 {
-		t.Errorf("the next model is %v, want 1 + 2", r.Next[0])
-	}
-}

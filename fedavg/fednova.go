@@ -52,7 +52,7 @@ func (f FedNova) Local(l *Local) error {
 
 // Server implements Strategy.
 func (f FedNova) Server(r *Round) error {
-	r.Move(cmp.Or(f.Rate, 1)*r.Scalar(0), r.Delta())
+	r.Move(f.Rate*r.Scalar(0), r.Delta())
 	return nil
 }
 

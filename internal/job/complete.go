@@ -113,7 +113,7 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 		return l
 	}
 	d.limitLeafSize()
-	defaultOptimiser := d.hasDefaultOptimiser()
+	defaultOptimiser, decay := d.hasDefaultOptimiser(), d.Local.RoundDecay
 	switch {
 	case !bySchema:
 		if b.Schema != nil && reflect.DeepEqual(d.Architecture, model.Architecture{}) {
@@ -128,6 +128,7 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 	if current && defaultOptimiser {
 		d.useDeviceOptimiser(b.Schema)
 	}
+	d.Local.RoundDecay = decay
 	return l
 }
 

@@ -15,9 +15,11 @@ import (
 // deviceRounds is the default number of rounds. A round reads only a few hundred rows.
 const deviceRounds = 400
 
-// hasDefaultOptimiser reports whether the job sets neither `local` nor `strategy`.
+// hasDefaultOptimiser reports whether the job sets neither `local` nor `strategy`. It ignores
+// local.round_decay, which also applies to the default optimiser.
 func (d *Description) hasDefaultOptimiser() bool {
-	return reflect.ValueOf(d.Local).IsZero() && reflect.ValueOf(d.Strategy).IsZero()
+	return d.Local == fedavg.LocalSettings{RoundDecay: d.Local.RoundDecay} &&
+		reflect.ValueOf(d.Strategy).IsZero()
 }
 
 // useDeviceOptimiser replaces the default optimiser where it does not suit small nodes.

@@ -1233,7 +1233,8 @@ def _train(adapter, file, rows, task):
     own = rows is None or isinstance(adapter, _Flower)
     steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
     reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
-             "corrected": task.corrected, "local_steps": task.local_steps, **_metrics(task)}
+             "corrected": task.corrected, "local_steps": task.local_steps, **_metrics(task),
+             "erasable": 0 if isinstance(adapter, _Flower) else len(adapter.state)}
     return reply, b"".join([*map(file.bytes, file.personal), adapter.state])
 
 

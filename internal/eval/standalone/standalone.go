@@ -52,6 +52,7 @@ func ForJob(a *fedavg.Algorithm, rounds uint64, stop stopping.Rule) Config {
 	cfg := Default(a.Network)
 	cfg.Batch, cfg.Pass = a.Batch, a.Local
 	cfg.Pass.Epochs, cfg.Pass.LogitAdjustment = max(1, cfg.Pass.Epochs), false
+	cfg.Pass.Steps = 0 // local.steps limits client drift, and would only weaken a model trained alone
 	if stop.Patience > 0 {
 		cfg.Passes, cfg.Stop = int(rounds), stop
 	}

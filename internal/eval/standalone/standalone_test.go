@@ -138,3 +138,11 @@ func TestLeavesOutLogitAdjustment(t *testing.T) {
 		t.Error("a model alone must learn its own rows' class frequencies")
 	}
 }
+
+func TestLocalStepsDoNotShortenAPass(t *testing.T) {
+	a := network(t)
+	a.Local.Steps = 1
+	if pass := ForJob(a, 3, stopping.Rule{}).Pass; pass.Steps != 0 || pass.Epochs < 1 {
+		t.Errorf("a pass has %d steps and %d epochs, want whole epochs", pass.Steps, pass.Epochs)
+	}
+}

@@ -37,3 +37,14 @@ func TestLocalStepsAndEmptyState(t *testing.T) {
 		}
 	}
 }
+
+func TestTaskStateIsErasable(t *testing.T) {
+	tier.Programs.Require(t)
+	command, start := python.Trainer(t, t.TempDir(), "json", faulty)
+	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
+	s, _, err := trained(t.Context(), p, m, "task.state['rows'] = list(rows)",
+		fedavg.LocalConfig{Epochs: 1, Batch: 2})
+	if err != nil || s.Erasable == 0 || s.Erasable != len(s.Personal) {
+		t.Errorf("%d of %d bytes are erasable: %v", s.Erasable, len(s.Personal), err)
+	}
+}

@@ -27,6 +27,7 @@ type Session struct {
 	// Personal holds the model's tensors that stay on this node and are never sent to the
 	// coordinators. It is nil at first. Each call to Session.Train replaces it.
 	Personal []byte
+	Erasable int // after Train: the number of bytes at the end of Personal that an erasure destroys
 
 	Settings json.RawMessage         // the job's trainer settings; may be nil
 	Reports  bool                    // whether to collect the trainer's custom metrics
@@ -247,12 +248,15 @@ func (s *Session) Train(
 		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
 			return errors.New("the process did not apply the strategy's gradient correction; see " +
 				"docs/how-to/trainer.md")
+		case r.Erasable < 0 || r.Erasable > len(r.body):
+			return fmt.Errorf("the process marked %d of %d bytes as erasable", r.Erasable, len(r.body))
 		case len(r.body) > 0 && s.program.RejectState != nil:
 			return s.program.RejectState
 		}
 		if err := s.checkUntied(before); err != nil {
 			return err
 		}
+		s.Erasable = r.Erasable
 		s.Personal, s.Trained = r.body, s.metricsOf(r, trainermetrics.TrainingPrefix, examples)
 		s.Reported, _ = r.Metrics.(map[string]any)
 		if s.program.Trained != nil {

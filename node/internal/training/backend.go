@@ -191,10 +191,9 @@ func (r externalBackend) update(
 	s := r.session
 	s.X, s.Y, s.Source = work.X, work.Y, work.Source
 	work.Trainer, work.Spend = s, r.w.Algorithm == nil
-	before := s.Personal
 	u, err := client.Update(ctx, work)
-	if err != nil || len(before)+len(s.Personal) == 0 {
+	if err != nil {
 		return u, err
 	}
-	return u, r.w.StrategyState.savePersonal(s.Job(), work.Round, before, s.Personal)
+	return u, r.w.StrategyState.savePersonal(s.Job(), work.Round, s.Personal, s.Erasable)
 }

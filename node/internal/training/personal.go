@@ -7,22 +7,40 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// personalFile returns the name of the file that holds a job's personal state. This state consists
-// of the model tensors that stay on this node (personal tensors) and any other state of the
-// external trainer.
-func personalFile(job string) string { return "personal-" + jobFile(job) }
+// statePart is one part of what an external trainer keeps on this node. Its value is the prefix of
+// its files.
+type statePart string
 
-// previousPersonalFile returns the name of the file that holds a job's previous personal state. The
-// file starts with the number of the last round trained (8 bytes). The rest is the content that
-// personalFile had before that round.
-func previousPersonalFile(job string) string { return "personal-previous-" + jobFile(job) }
+const (
+	// personalPart holds the tensors that stay on this node, and a Flower client's state.
+	personalPart statePart = "personal-"
+	// erasablePart holds task.state. It may contain rows, so DropAll destroys it.
+	erasablePart statePart = "trainer-"
+)
 
-// loadPersonal returns the personal state (see personalFile) from which the given round starts. If
-// round is 0, it returns the latest state. A round may be repeated after a crash or a failed
-// attempt, and it then starts from the same state as the first time.
+func (p statePart) file(job string) string { return string(p) + jobFile(job) }
+
+// previousFile returns the name of a file that starts with the number of the last round trained
+// (8 bytes). The rest is the part's content before that round.
+func (p statePart) previousFile(job string) string { return string(p) + "previous-" + jobFile(job) }
+
+// loadPersonal returns the trainer's state from which the given round starts. If round is 0, it
+// returns the latest state. A round may be repeated after a crash or a failed attempt, and it then
+// starts from the same state as the first time.
 func (c *StrategyState) loadPersonal(job string, round uint64) ([]byte, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	personal, err := c.loadPart(personalPart, job, round)
+	if err != nil {
+		return nil, err
+	}
+	erasable, err := c.loadPart(erasablePart, job, round)
+	return append(personal, erasable...), err
+}
+
+func (c *StrategyState) loadPart(p statePart, job string, round uint64) ([]byte, error) {
 	if round > 0 {
-		previous, err := c.read(previousPersonalFile(job))
+		previous, err := c.read(p.previousFile(job))
 		if err != nil {
 			return nil, err
 		}
@@ -30,21 +48,39 @@ func (c *StrategyState) loadPersonal(job string, round uint64) ([]byte, error) {
 			return previous[8:], nil
 		}
 	}
-	return c.read(personalFile(job))
+	return c.read(p.file(job))
 }
 
-// savePersonal stores two versions of a job's personal state (see personalFile): one from before a
-// round's training and one from after it. The earlier version is needed if the round is repeated.
-func (c *StrategyState) savePersonal(job string, round uint64, before, after []byte) error {
-	previous := append(binary.LittleEndian.AppendUint64(nil, round), before...)
-	if err := c.write(previousPersonalFile(job), previous); err != nil {
+// savePersonal stores the trainer's state after a round. The given number of bytes at its end are
+// the erasable part, which is not stored if rows were erased during the round.
+func (c *StrategyState) savePersonal(job string, round uint64, state []byte, erasable int) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	split := len(state) - erasable
+	if err := c.savePart(personalPart, job, round, state[:split]); err != nil || c.stale {
 		return err
 	}
-	return c.write(personalFile(job), after)
+	return c.savePart(erasablePart, job, round, state[split:])
 }
 
-// DestroyPersonal overwrites and removes the node's personal tensors for a job.
-func (w *Trainer) DestroyPersonal(job string) error {
-	return errors.Join(shred.File(w.StrategyState.file(previousPersonalFile(job)).Path),
-		shred.File(w.StrategyState.file(personalFile(job)).Path))
+// savePart also keeps the part's content from before the round, in case the round is repeated.
+func (c *StrategyState) savePart(p statePart, job string, round uint64, after []byte) error {
+	before, err := c.loadPart(p, job, round)
+	if err != nil || len(before)+len(after) == 0 {
+		return err
+	}
+	previous := append(binary.LittleEndian.AppendUint64(nil, round), before...)
+	if err := c.write(p.previousFile(job), previous); err != nil {
+		return err
+	}
+	return c.write(p.file(job), after)
+}
+
+// DestroyPersonal overwrites and removes everything that the trainer keeps for a job.
+func (w *Trainer) DestroyPersonal(job string) (err error) {
+	for _, p := range []statePart{erasablePart, personalPart} {
+		err = errors.Join(err, shred.File(w.StrategyState.file(p.previousFile(job)).Path),
+			shred.File(w.StrategyState.file(p.file(job)).Path))
+	}
+	return err
 }

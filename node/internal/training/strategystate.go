@@ -149,7 +149,7 @@ func (c *StrategyState) BeginTask() {
 //
 //   - the state and cached updates of private jobs. These contain noise, and dropping them would
 //     reveal whether the erased customer had rows.
-//   - the tensors of personal models (see personalFile).
+//   - the tensors of personal models (see personalPart).
 func (c *StrategyState) DropAll() (resume func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,7 +159,7 @@ func (c *StrategyState) DropAll() (resume func(), err error) {
 		err = nil
 	}
 	for _, e := range entries {
-		if name := e.Name(); !strings.HasPrefix(name, personalFile("")) &&
+		if name := e.Name(); !strings.HasPrefix(name, personalPart.file("")) &&
 			!strings.HasPrefix(name, paidFile("")) && name[0] != '.' {
 			// Keep only the state of private jobs. A file that cannot be read is destroyed too.
 			if state, _ := c.read(name); !isNoised(state) {

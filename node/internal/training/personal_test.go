@@ -1,0 +1,44 @@
+package training
+
+import (
+	"testing"
+
+	"choir.example/node/internal/fedtest"
+)
+
+func TestErasureEmptiesTaskState(t *testing.T) {
+	c, err := OpenStrategyState(t.TempDir(), fedtest.Box(t, t.TempDir()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	save := func(round uint64, tensors, state string) {
+		t.Helper()
+		if err := c.savePersonal("job", round, []byte(tensors+state), len(state)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func(round uint64, want string) {
+		t.Helper()
+		if got, err := c.loadPersonal("job", round); err != nil || string(got) != want {
+			t.Errorf("round %d starts from %q, %v; want %q", round, got, err, want)
+		}
+	}
+	save(1, "A", "a")
+	save(2, "B", "b")
+	check(2, "Aa")
+	check(3, "Bb")
+
+	resume, err := c.DropAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	resume()
+	check(2, "A")
+	check(3, "B")
+	save(3, "C", "from rows that were read before the erasure")
+	check(4, "C")
+
+	c.BeginTask()
+	save(4, "D", "d")
+	check(5, "Dd")
+}
