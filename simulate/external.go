@@ -95,6 +95,9 @@ func (t *trial) setUpTrainers() error {
 	if err := s.FitTo(first.External); err != nil {
 		return err
 	}
+	if t.exp.hasExternalStrategy() && s.Privacy.Clip == 0 {
+		s.Running = first.External.Running() // a variance often changes by more than the grid's range
+	}
 	t.trainers = &trainerPool{initialParams: first, runningStats: s.Running, states: nodeStates{}}
 	if len(t.exp.Settings) > 0 {
 		// The encoding error can be ignored here, because invalid settings are rejected when the
@@ -185,9 +188,10 @@ func (w *worker) update(
 	err = w.trial.withSession(w.program, work.Global, node, work.Round,
 		func(s *trainer.Session) error {
 			s.X, s.Y, s.Source, work.Trainer = work.X, work.Y, work.Source, s
-			w.assignment.configure(s)
+			if w.assignment != nil {
+				work.Trainer = assignedSession{s, w}
+			}
 			u, err = w.client.Update(ctx, work)
-			w.assignment.collect(s)
 			state = s.Personal
 			return err
 		})

@@ -123,7 +123,11 @@ func TestFlowerStrategiesWithBuiltInClients(t *testing.T) {
 	// Flower's own sampling is reproducible, and a class gets its initial_parameters from choir.
 	x.Strategy = script.serve(`partial(old.FedAdam, fraction_fit=.5,
 		fit_metrics_aggregation_fn=lambda results: {"clients": len(results)})`)
+	x.Cohort.Nodes = 3
 	whole, snapshots := snapshotsOf(t, x, RunConfig{})
+	if got := strings.Join(whole.Details[0].Warnings, "; "); !strings.Contains(got, "cohort has 3") {
+		t.Errorf("the warnings are %q, want one about the cohort", got)
+	}
 	if got := whole.Details[x.Rounds-1].Metrics["server.clients"]; got != 4 {
 		t.Errorf("%v clients trained, want 4", got)
 	}

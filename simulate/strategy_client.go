@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,6 +22,8 @@ type assignment struct {
 	epochs, steps int     // 0 keeps the experiment's setting
 	forTrainer    []byte  // the experiment's trainer settings with the strategy's added, as JSON
 	metrics       map[string]any
+	// runningStats holds the trained values that bypass the quantisation grid, by parameter index.
+	runningStats map[int]float32
 }
 
 // maxAssignedWork limits the epochs or steps of an assignment. A larger number is probably a bug.
@@ -28,7 +31,8 @@ const maxAssignedWork = 1_000_000
 
 // newAssignment validates the settings that a strategy sends to a node.
 func (t *trial) newAssignment(settings map[string]json.RawMessage) (_ *assignment, err error) {
-	a, merged := &assignment{metrics: map[string]any{}}, map[string]any{}
+	a := &assignment{metrics: map[string]any{}, runningStats: map[int]float32{}}
+	merged := map[string]any{}
 	maps.Copy(merged, t.exp.Settings)
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		merged[key] = settings[key]
@@ -81,18 +85,28 @@ func (a *assignment) apply(cfg *model.TrainConfig) {
 	}
 }
 
-// configure passes the settings to a trainer. A nil assignment changes nothing.
-func (a *assignment) configure(s *trainer.Session) {
-	if a != nil {
-		s.Settings = a.forTrainer
-	}
+// assignedSession is a trainer that follows its worker's current assignment.
+type assignedSession struct {
+	*trainer.Session
+	worker *worker
 }
 
-// collect records a trainer's metrics. A nil assignment ignores them.
-func (a *assignment) collect(s *trainer.Session) {
-	if a != nil {
-		maps.Copy(a.metrics, s.Reported)
-	}
+// Train implements fedavg.Trainer. It records the trainer's metrics and running statistics.
+func (s assignedSession) Train(
+	ctx context.Context, cfg fedavg.LocalConfig, take func(at int, params []float32),
+) (steps, examples int, err error) {
+	a := s.worker.assignment
+	s.Settings = a.forTrainer
+	steps, examples, err = s.Session.Train(ctx, cfg, func(at int, params []float32) {
+		for _, r := range s.worker.trial.trainers.runningStats {
+			for k := max(r.From, at); k < min(r.To, at+len(params)); k++ {
+				a.runningStats[k] = params[k-at]
+			}
+		}
+		take(at, params)
+	})
+	maps.Copy(a.metrics, s.Reported)
+	return steps, examples, err
 }
 
 // assignedTraining is the strategy of one worker's client. It trains with the worker's current

@@ -18,7 +18,8 @@ import (
 // calls selectNodes, then add for each update, and then aggregate. Methods that say so do nothing
 // on a nil receiver, which stands for a built-in strategy.
 type externalStrategy struct {
-	fedavg.FedAvg
+	fedavg.FedAvg // declares the shape of the updates; its Server is never called
+
 	trial   *trial
 	program trainer.Strategy
 	trained []model.Range // the parameters that nodes train, and that the program sees
@@ -147,11 +148,10 @@ func (s *externalStrategy) aggregates(m *mathRound) bool {
 	return s != nil && !s.trial.algorithm.Counts(uint64(m.number))
 }
 
-// replacesSum reports whether a round needs no sum of its updates. The adaptive codec and separate
-// running statistics need one even if the program aggregates. s may be nil.
+// replacesSum reports whether a round needs no sum of its updates. The adaptive codec needs one
+// even if the program aggregates. s may be nil.
 func (s *externalStrategy) replacesSum(m *mathRound) bool {
-	return s.aggregates(m) && !s.trial.algorithm.Adaptive &&
-		(s.trial.trainers == nil || len(s.trial.trainers.runningStats) == 0)
+	return s.aggregates(m) && !s.trial.algorithm.Adaptive
 }
 
 // add stores a node's update for the program. Workers call it concurrently. s may be nil.
@@ -163,22 +163,19 @@ func (s *externalStrategy) add(m *mathRound, w *worker, p participant, u *fedavg
 		w.delta = make([]float32, len(u.Vectors[0]))
 	}
 	kernel.FromFixed(w.delta, u.Vectors[0], s.trial.algorithm.At(m.steps).GridOf(0).Step())
+	for k, v := range p.assignment.runningStats {
+		w.delta[k] = v - m.global[k]
+	}
 	c := trainer.Contribution{Client: p.node, Weight: u.Weight, Metrics: p.assignment.metrics}
 	return s.program.Add(c, w.delta)
 }
 
-// aggregate has the program compute the model that Server or merged passes on. s may be nil.
-func (s *externalStrategy) aggregate(ctx context.Context, m *mathRound) error {
-	if !s.aggregates(m) {
-		return nil
+// aggregate has the program compute the next model.
+func (s *externalStrategy) aggregate(ctx context.Context, m *mathRound) ([]float32, error) {
+	if err := s.program.Aggregate(ctx, s.vector); err != nil {
+		return nil, err
 	}
-	return s.program.Aggregate(ctx, s.vector)
-}
-
-// Server implements fedavg.Strategy.
-func (s *externalStrategy) Server(r *fedavg.Round) error {
-	copy(r.Next, s.vector)
-	return nil
+	return s.merged(m.global), nil
 }
 
 // endStrategyRound records an external strategy's metrics and warnings, and fetches its state if

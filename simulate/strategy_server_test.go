@@ -124,6 +124,26 @@ choir.serve_strategy(aggregate, select=lambda m, s: {c: {"own": float(c)} for c 
 		RunConfig{}))
 }
 
+func TestPythonStrategyAggregatesRunningStatistics(t *testing.T) {
+	tier.Python.Require(t)
+	x := withTrainer(t, counting(t), "json", `
+import choir
+@choir.trainer
+def train(model, rows, task):
+    model["bn.running_var"][0] += 5 * task.node_settings["partition-id"]
+    return 1
+@choir.evaluator
+def evaluate(model, task):
+    return 1, None, model["bn.running_var"][0]
+choir.serve({"a": [0, 0], "bn.running_mean": [0], "bn.running_var": [1]})`)
+	x = withPythonStrategy(t, x, "choir.serve_strategy(lambda model, updates, _: updates[2].model)")
+	for _, x.Compression.Range = range []float64{0, 1} {
+		if r := resultOf(t, x, RunConfig{}); r.Final.Loss != 41 || r.Saturated != 0 {
+			t.Errorf("the variance is %v after %d clamps, want 1 + 4 × 10", r.Final.Loss, r.Saturated)
+		}
+	}
+}
+
 // statefulStrategy averages every client's latest update, and selects clients at random.
 const statefulStrategy = `
 def select(model, server):

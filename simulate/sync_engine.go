@@ -193,17 +193,14 @@ func (m *mathRound) run(
 			return nil, err
 		}
 	}
-	if err := t.strategy.aggregate(ctx, m); err != nil {
-		return nil, err
-	}
-	if t.strategy.replacesSum(m) {
-		return t.strategy.merged(m.global), nil
-	}
 	a := t.algorithm.At(m.steps)
 	// Choose the step sizes of the next round's quantisation grid. Skip this in a masked round,
 	// where the aggregator has already chosen them.
 	if !t.masks().On {
 		m.nextSteps = a.NextSteps(c.Round, c.Sum)
+	}
+	if t.strategy.aggregates(m) {
+		return t.strategy.aggregate(ctx, m)
 	}
 	return a.Combine(m.global, state, c)
 }

@@ -146,6 +146,9 @@ class Adapter(ABC):
                                      "choir does not support different parameters per client")
                 verified = arrays
             self.selected[client], settings[client] = address, client_settings(config, server.trainers)
+        if len(server.sampled) not in (len(settings), len(server.available)):
+            warnings.warn(f"{self.name} trains {len(settings)} clients per round, but the experiment's cohort has "
+                          f"{len(server.sampled)}; set fraction_fit or fraction_train to match", stacklevel=1)
         return settings
 
     def aggregate(self, model: Model, updates: list[Any], server: Any) -> Model:

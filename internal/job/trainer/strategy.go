@@ -84,7 +84,11 @@ func (s *Strategy) SetUp(ctx context.Context, setup Setup) error {
 		defer remove(f)
 		q.Model = f.Name()
 	}
-	return s.call(ctx, q, nil)
+	err = s.call(ctx, q, nil)
+	if errors.Is(err, errExited) {
+		return fmt.Errorf("the script ended before it called choir.serve_strategy: %w", err)
+	}
+	return err
 }
 
 // Start begins a new run, and overwrites params with the strategy's initial model.

@@ -257,7 +257,7 @@ func (t *Trainer) epochs(
 		batch = examples
 	}
 	perEpoch := (examples + batch - 1) / batch
-	steps := cfg.Epochs * perEpoch
+	steps := min(cfg.Epochs, math.MaxInt/perEpoch) * perEpoch
 	if cfg.Steps > 0 {
 		steps, perEpoch = cfg.Steps, 1
 	}
