@@ -145,6 +145,7 @@ const sequenceNote = "this experiment trains a sequence model and scores the nex
 
 // makeFeatures converts rows to the model's input features.
 func (t *trial) makeFeatures() error {
+	t.result.Notes = append(t.result.Notes, t.data.Warnings...)
 	view, err := jobspec.View(t.exp.settings(), t.data.Schema)
 	if err == nil && view != nil {
 		t.data, err = t.data.WithInputsByBatch(view.Inputs())

@@ -103,8 +103,8 @@ type Settings struct {
 	// Nodes is the number of Byzantine nodes. They are chosen at random, based on the seed. If
 	// Nodes is 0, Share determines the number.
 	Nodes int `json:"nodes,omitempty" yaml:"nodes"`
-	// fraction of nodes that are Byzantine; below 1
-	Share float64 `json:"share,omitempty" yaml:"share"`
+	// fraction of nodes that are Byzantine; below 1; a 0 in YAML gives a baseline without any
+	Share float64 `json:"share,omitempty" yaml:"share" usual:"unset"`
 	// Scale is the strength of the attack. Its meaning depends on the attack, and 0 selects the
 	// attack's default.
 	Scale  float64 `json:"scale,omitempty" yaml:"scale" usual:"which depends on the attack"`
@@ -188,6 +188,8 @@ func (s Settings) Liars(fleet int, seed uint64) ([]bool, error) {
 		return nil, setting.Errorf("share", " is %v; expected at least 0 and below 1", s.Share)
 	case s.Nodes > 0 && s.Share > 0:
 		return nil, setting.At("nodes", errors.New("both nodes and share are set; set only one of them"))
+	case n == 0 && setting.IsExplicitZero(s.Share):
+		return make([]bool, fleet), nil
 	case s.Share > 0:
 		n = int(s.Share*float64(fleet) + .5)
 	}

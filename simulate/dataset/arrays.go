@@ -14,7 +14,6 @@ import (
 	"choir.example/internal/data/filedigest"
 	"choir.example/internal/data/readers/arrays"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/validate"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -39,12 +38,12 @@ type arrayLoader struct {
 
 // lacksTestArrays reports whether loadArrays may have to hold out test examples.
 func lacksTestArrays(s DataSettings) bool {
-	train, test, err := arrays.List(s.Path)
+	train, test, _, err := arrays.List(s.Path)
 	return err == nil && s.Test == "" && test == nil && !arrays.HasTest(train[0].Path)
 }
 
 // loadArrays reads .npz files and Parquet images.
-func loadArrays(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
+func loadArrays(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	a := &arrayLoader{settings: s, digests: map[string]string{}}
 	if err := a.readSplits(seed); err != nil {
 		return nil, err
@@ -55,14 +54,8 @@ func loadArrays(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			return nil, setting.At("path", err)
 		}
 	}
-	l.warn(s.Path, a.warnings...)
+	d.Warnings = a.warnings
 	return d, nil
-}
-
-func (l *Loader) warn(path string, warnings ...string) {
-	if l.Doubtful != nil && len(warnings) > 0 {
-		l.Doubtful(path, validate.Skipped{Warnings: warnings})
-	}
 }
 
 func (a *arrayLoader) warn(text string) {
@@ -103,7 +96,7 @@ func (a *arrayLoader) readSplits(seed uint64) (err error) {
 
 // read reads the files at path, and records their digest under key.
 func (a *arrayLoader) read(key, path string) (train, test []example, err error) {
-	trainFiles, testFiles, err := arrays.List(path)
+	trainFiles, testFiles, unused, err := arrays.List(path)
 	if err == nil && key == filedigest.Data {
 		err = checkTrainingFiles(trainFiles)
 	}
@@ -115,6 +108,7 @@ func (a *arrayLoader) read(key, path string) (train, test []example, err error) 
 	}
 	s := a.settings
 	options := arrays.Options{Label: s.Label, Client: s.By, Size: s.Size, Warn: a.warn}
+	withTest := 0 // number of files that have x_test
 	for _, split := range []struct {
 		files []arrays.File
 		into  *[]example
@@ -127,7 +121,19 @@ func (a *arrayLoader) read(key, path string) (train, test []example, err error) 
 			if err = cmp.Or(err, a.add(split.into, plain, f), a.add(&test, held, f)); err != nil {
 				return nil, nil, err
 			}
+			if held != nil {
+				withTest++
+			}
 		}
+	}
+	switch {
+	case s.Test != "" || testFiles != nil:
+	case withTest == 0 && unused != nil:
+		a.warn(fmt.Sprintf("the splits %q are not used, and a fifth of the training examples are held "+
+			"out for testing; to test on a split, set data.test", unused))
+	case withTest > 0 && withTest < len(trainFiles):
+		a.warn(fmt.Sprintf("x_test is in only %d of %d files, so the test set has size %d; put x_test "+
+			"in all files or in none, or set data.test", withTest, len(trainFiles), len(test)))
 	}
 	return train, test, nil
 }

@@ -16,6 +16,9 @@ import (
 // maxClasses keeps a column of ids or amounts from creating a huge output layer.
 const maxClasses = 1 << 15
 
+// usualClasses is the most classes that numeric labels can have without looking like amounts.
+const usualClasses = 1000
+
 // setLabels sets the labels and, if possible, a schema. The schema tells the simulator the task,
 // and lets the saved model predict from files.
 func (a *arrayLoader) setLabels(d *Dataset) error {
@@ -70,12 +73,14 @@ func (a *arrayLoader) parseLabels() (y []float64, c schemas.Column, err error) {
 		y, whole = append(y, v), whole && v == math.Trunc(v)
 	}
 	low, high := slices.Min(y), slices.Max(y)
+	// Classes are numbered from 0 or 1.
+	numbered := whole && low >= 0 && high <= float64(min(len(names), usualClasses))
 	switch {
 	case low == high:
 		return nil, c, fmt.Errorf("every label is %.40q; expected at least two values", names[0])
-	case stored == arrays.Floats && !(whole && low == 0 && high == float64(len(names)-1)):
+	case stored == arrays.Floats && !(numbered && high == float64(len(names)-1)):
 		c.Kind, c.Min, c.Max = schemas.Numeric, low, high
-		if whole {
+		if numbered || whole && len(names) <= 10 {
 			a.warn("the labels are floats, so the task is regression; store classes as integers")
 		}
 	case low < 0 || high >= maxClasses:
@@ -85,6 +90,10 @@ func (a *arrayLoader) parseLabels() (y []float64, c schemas.Column, err error) {
 	case stored == arrays.Strings:
 		c.Categories = names
 	default:
+		if !numbered {
+			a.warn(fmt.Sprintf("the labels are integers, so the task has %.0f classes, of which %d "+
+				"occur; for regression, store them as floats", high+1, len(names)))
+		}
 		for class := range int(high) + 1 {
 			c.Categories = append(c.Categories, strconv.Itoa(class))
 		}

@@ -136,14 +136,55 @@ func TestDoubtfulArraysAreReported(t *testing.T) {
 		"p.csv": "p0,y\n" + strings.Repeat("0.5,1\n1,0\n", 20),
 		"p.json": `{"name":"p","unit":"image","label":"y","image":[1,1],"columns":[
 			{"name":"p0","kind":"numeric","max":255},{"name":"y","kind":"boolean"}]}`})
+	for from, to := range map[string]string{"keras.npz": "clients/k.npz",
+		"splits/test": "splits/validation"} {
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for want, s := range map[string]DataSettings{
+		"in only 1 of 4 files":    {Path: "clients"},
+		`["validation"] are not`:  {Path: "splits"},
 		"from -176 to 0":          {Path: "unscaled.npz"},
 		`["test_x"] are not used`: {Path: "unscaled.npz"},
 		"1 of a split's 2 shards": {Path: "hub"},
 		"no pixel exceeds 1":      {Path: dir + "/p.csv", Schema: dir + "/p.json"},
 	} {
-		if _, got := loadWithWarnings(t, s, 1); !strings.Contains(got, want) {
+		d, got := loadWithWarnings(t, s, 1)
+		if !strings.Contains(got, want) || !strings.Contains(fmt.Sprint(d.Warnings), want) {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestClientsNamedLikeSplitsAreRefused(t *testing.T) {
+	for name, want := range map[string]bool{"testset": true, "a_val": true, "Validation2": true,
+		"latest": false, "valencia": false} {
+		if err := checkTrainingFiles([]arrays.File{{Client: name}}); (err != nil) != want {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestDoubtfulLabelTypesAreReported(t *testing.T) {
+	for _, c := range []struct {
+		stored         arrays.LabelType
+		first, step, n int
+		want           string
+	}{
+		{arrays.Integers, 60, 7, 50, "as floats"}, {arrays.Integers, 0, 1, 3000, "as floats"},
+		{arrays.Integers, 1, 1, 1000, "[]"}, {arrays.Floats, 60, 7, 50, "[]"},
+		{arrays.Floats, 0, 1, 3000, "[]"}, {arrays.Floats, 1, 1, 26, "as integers"},
+		{arrays.Floats, -1, 2, 2, "as integers"},
+	} {
+		a := arrayLoader{first: &arrays.Examples{LabelType: c.stored}}
+		for i := range c.n {
+			a.first.Labels = append(a.first.Labels, fmt.Sprint(c.first+i*c.step))
+			a.train = append(a.train, example{a.first, i})
+		}
+		_, _, err := a.parseLabels()
+		if err != nil || !strings.Contains(fmt.Sprint(a.warnings), c.want) {
+			t.Errorf("%v: warnings %q, %v", c, a.warnings, err)
 		}
 	}
 }

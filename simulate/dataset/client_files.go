@@ -17,14 +17,15 @@ const byFile = "file"
 
 var tableExtension = regexp.MustCompile(`(?i)\.(csv|tsv|jsonl|xlsx|parquet)(\.gz)?$`)
 
-var testWord = regexp.MustCompile(`(?i)(^|[^a-z])test($|[^a-z])`)
+var testWord = regexp.MustCompile(
+	`(?i)(^|[^a-z])(test(ing)?|e?val|valid(ation)?|h[eo]ld_?out)(s|set|data)?($|[^a-z])`)
 
 // checkTrainingFiles keeps a file such as mnist_test.npz from being trained on as a client.
 func checkTrainingFiles(files []arrays.File) error {
 	for _, f := range files {
 		if testWord.MatchString(f.Client) {
-			return fmt.Errorf("%s is named like test data, but each file of the directory is a client's "+
-				"training data; move it out and set data.test, or rename it", f.Path)
+			return fmt.Errorf("%s is named like test or validation data, but each file of the directory "+
+				"is a client's training data; move it out and set data.test, or rename it", f.Path)
 		}
 	}
 	return nil

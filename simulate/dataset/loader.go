@@ -83,6 +83,9 @@ func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 		if digests != nil {
 			one.set.Digests = digests
 		}
+		if l.Doubtful != nil && one.set.Warnings != nil {
+			l.Doubtful(s.Path, validate.Skipped{Warnings: one.set.Warnings})
+		}
 		one.err = cmp.Or(unreadable, one.set.Check())
 	})
 	if one.err != nil {

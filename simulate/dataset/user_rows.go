@@ -42,8 +42,9 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			return nil, err
 		}
 	}
+	var warnings []string
 	if err := found.checkPixelRange(); err != nil {
-		l.warn(s.Path, s.Path+": "+err.Error())
+		warnings = []string{s.Path + ": " + err.Error()}
 	}
 	found.addRowDigests(digests)
 	if err := l.encode(schema, slices.Concat(found.all, found.test)); err != nil {
@@ -53,7 +54,7 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.Digests = digests
+	d.Digests, d.Warnings = digests, warnings
 	return d, nil
 }
 

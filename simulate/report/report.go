@@ -127,6 +127,9 @@ func flatten(
 	}
 	delete(values, "seeds")
 	delete(values, "source")
+	if l := x.Fleet.Liars; l.Attack != "" && l.Nodes == 0 && l.Share == 0 {
+		values["fleet.liars.share"] = "0" // the JSON encoding omits it
+	}
 	addCustomParts(x.Own, values)
 	return values
 }

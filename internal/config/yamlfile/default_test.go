@@ -43,7 +43,7 @@ func TestZeroIsRefusedWhereItMeansDefault(t *testing.T) {
 			continue
 		}
 		want = key + ": 0 is not allowed, because it would be replaced by the default, " +
-			want + "; omit"
+			want + "; "
 		if file == nil || set == nil || !strings.HasPrefix(file.Error(), "x.yaml:1: "+want) ||
 			!strings.HasPrefix(set.Error(), "--set "+want) {
 			t.Errorf("%s: %v, %v, want %s", key, file, set, want)

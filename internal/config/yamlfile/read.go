@@ -180,13 +180,18 @@ func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefaul
 		v.SetFloat(setting.ExplicitZero())
 		return nil
 	}
-	return w.fail(n, key, "%s", zeroError(zeroDefault))
+	return w.fail(n, key, "%s", zeroError(key, zeroDefault))
 }
 
 // zeroError returns the message that explains why an explicit 0 is rejected.
-func zeroError(zeroDefault string) string {
-	return fmt.Sprintf("0 is not allowed, because it would be replaced by the default, %s; omit the "+
-		"key to use the default, or use a value greater than 0", zeroDefault)
+func zeroError(key, zeroDefault string) string {
+	advice := "omit the key to use the default, or use a value greater than 0"
+	switch key[strings.LastIndexByte(key, '.')+1:] {
+	case "momentum", "beta1", "beta2", "variance":
+		advice = "for the effect of 0, use 1e-30"
+	}
+	return fmt.Sprintf("0 is not allowed, because it would be replaced by the default, %s; %s",
+		zeroDefault, advice)
 }
 
 func (w decoder) stringMap(key string, n *yaml.Node, v reflect.Value) error {

@@ -53,7 +53,13 @@ func (c change) decode(v reflect.Value, zeroDefault string) error {
 	w := decoder{lines: map[string]int{}}
 	if err := cmp.Or(w.value(path, doc.Content[0], v),
 		w.checkZero(path, doc.Content[0], v, zeroDefault)); err != nil {
-		return usererr.Usage(from+" "+err.Error(), "")
+		hint := ""
+		if v.Kind() == reflect.Struct && doc.Content[0].Tag == "!!str" {
+			if f := cmp.Or(find(Fields(v), "kind"), find(Fields(v), "name")); f != nil {
+				hint = fmt.Sprintf("write %s %s.%s=%.60s", from, path, f.Key, text)
+			}
+		}
+		return usererr.Usage(from+" "+err.Error(), hint)
 	}
 	return nil
 }
@@ -72,7 +78,7 @@ func CheckZeros(from, assignment string, of any) error {
 		f := find(Fields(v), key)
 		at = joinKeys(at, key)
 		if f.ZeroDefault != "" && f.Value.Kind() == reflect.Struct && f.Value.IsZero() {
-			return usererr.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(f.ZeroDefault)), "")
+			return usererr.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(at, f.ZeroDefault)), "")
 		}
 		v = f.Value
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 
 	"choir.example/internal/config/yamlfile"
@@ -52,11 +53,62 @@ func (cfg *RunConfig) extend() error {
 	if err != nil {
 		return err
 	}
+	if err := cfg.keepResults(d, Rounds(&x)); err != nil {
+		return err
+	}
 	// Remove the result first, so that it can never pass for that of the longer run.
 	if err := d.remove(resultFile, pageFile, csvFile, ModelFile); err != nil {
 		return err
 	}
 	return d.write(experimentFile, text)
+}
+
+// keepResults copies a finished run's results to a subdirectory, because its extension may fail.
+func (cfg *RunConfig) keepResults(d *runDir, rounds int) error {
+	if Unfinished(d.path) {
+		return nil
+	}
+	kept := &runDir{path: d.file(fmt.Sprint("rounds-", rounds))}
+	if err := os.MkdirAll(kept.path, 0o755); err != nil {
+		return err
+	}
+	for _, name := range []string{experimentFile, roundsFile, csvFile, partitionFile, pageFile,
+		ModelFile, resultFile} {
+		body, err := os.ReadFile(d.file(name))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if name == experimentFile {
+			name = "settings.yaml" // so that ReadRuns does not count the copy as a run
+		}
+		if err := cmp.Or(err, kept.write(name, body)); err != nil {
+			return err
+		}
+	}
+	cfg.notef("%s: the earlier results are kept in %s", cfg.Experiment.Name, kept.path)
+	return nil
+}
+
+// checkExtensible returns an error if no longer run can continue the finished run of x.
+func checkExtensible(x *simulate.Experiment, done *simulate.Result) error {
+	switch {
+	case done.Diverged != "":
+		return errors.New("the run diverged")
+	case x.Privacy.Protects() && x.Privacy.NoiseMultiplier == 0:
+		return errors.New("privacy: the noise is calibrated to the number of rounds")
+	case done.Rounds < Rounds(x) && (x.StopEarly.Patience > 0 || x.Target.Accuracy > 0):
+		return fmt.Errorf("stop_early or target ended the run after round %d", done.Rounds)
+	}
+	return nil
+}
+
+// pruneSnapshot deletes the snapshot of a finished run if it is unwanted or useless. r may be nil.
+func (cfg *RunConfig) pruneSnapshot(d *runDir, r *RunResult) error {
+	if r == nil || Unfinished(d.path) ||
+		!cfg.DropSnapshots && checkExtensible(&cfg.Experiment, r.Result) == nil {
+		return nil
+	}
+	return d.remove(snapshotFile)
 }
 
 // snapshotToExtend returns the snapshot from which cfg's run continues the run in d, and loads its
@@ -77,15 +129,12 @@ func (cfg *RunConfig) snapshotToExtend(d *runDir) (*simulate.Snapshot, error) {
 	earlier.Rounds, _ = d.plannedRounds()
 	switch {
 	case done == nil:
-	case done.Diverged != "":
-		return nil, errors.New("the run diverged")
+	case checkExtensible(&earlier, done) != nil:
+		return nil, checkExtensible(&earlier, done)
 	case done.Rounds >= Rounds(&cfg.Experiment):
 		return nil, fmt.Errorf("the run has already finished round %d", done.Rounds)
-	case done.Rounds < Rounds(&earlier) &&
-		(earlier.StopEarly.Patience > 0 || earlier.Target.Accuracy > 0):
-		return nil, fmt.Errorf("stop_early or target ended the run after round %d", done.Rounds)
 	case sim.Start == nil && (done.Rounds > 1 || earlier.Evaluation.Every <= 1):
-		return nil, errors.New("the run kept no snapshot; older versions of choir keep none")
+		return nil, errors.New("the run kept no snapshot, as with --drop-snapshots or an older choir")
 	}
 	return sim.Start, simulate.Check(cfg.Experiment, sim)
 }
@@ -134,6 +183,7 @@ func (s *sweeper) extendShorterRuns(ctx context.Context, cells []cell) {
 			}
 		}
 		cfg := s.runConfig(c)
+		cfg.AllowChangedCode = false // a new cell must not inherit rounds from other code
 		if longest.dir == "" || hasRun(cfg.Dir) || ctx.Err() != nil {
 			continue
 		}

@@ -103,11 +103,13 @@ func TestRefusedExtensionKeepsTheRun(t *testing.T) {
 		if want == "--fidelity system" {
 			cfg.Fidelity = simulate.System
 		}
+		cfg.DropSnapshots = want == "kept no snapshot"
 		if r, err := RunOne(t.Context(), cfg); r == nil {
 			t.Fatal(err)
 		}
-		if want == "kept no snapshot" {
-			_ = os.Remove(filepath.Join(cfg.Dir, snapshotFile))
+		_, err := os.Stat(filepath.Join(cfg.Dir, snapshotFile))
+		if (err == nil) != (overrides == "rounds=9") {
+			t.Errorf("%s: snapshot: %v", want, err)
 		}
 		longer := cfg
 		longer.Experiment.Rounds = 7
@@ -130,5 +132,26 @@ func TestSweepContinuesShorterCells(t *testing.T) {
 	got, want := digests(mustRun(t, cfg)), digests(mustRun(t, testConfig(t, cfg.Setups...)))
 	if len(got) != 5 || !slices.Equal(got, want) || last.SkippedRounds != 4*3 {
 		t.Errorf("progress %+v; models %v, want %v", last, got, want)
+	}
+}
+
+func TestFailedExtensionKeepsTheResults(t *testing.T) {
+	cfg := resumable(t, "")
+	outcome(t, cfg)
+	want, _, _ := ReadRuns([]string{cfg.Dir})
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	cfg.Experiment.Rounds, cfg.DropSnapshots = 10, true
+	_, _ = RunOne(ctx, cfg)
+	if runs, unfinished, err := ReadRuns([]string{cfg.Dir}); runs != nil || len(unfinished) != 1 {
+		t.Fatalf("%d runs, unfinished %q: %v", len(runs), unfinished, err)
+	}
+	kept := runDir{path: filepath.Join(cfg.Dir, "rounds-3")}
+	_ = os.Rename(kept.file("settings.yaml"), kept.file(experimentFile))
+	if got, _, err := ReadRuns([]string{kept.path}); len(got) != 1 || !reflect.DeepEqual(got, want) {
+		t.Errorf("kept %+v, want %+v: %v", got, want, err)
+	}
+	if _, _, trained := outcome(t, cfg); trained != 7 {
+		t.Errorf("trained %d rounds; the unfinished run lost its snapshot", trained)
 	}
 }

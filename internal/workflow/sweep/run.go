@@ -24,6 +24,7 @@ type RunConfig struct {
 	Resume     bool            // continue an existing run in Dir, possibly with more rounds
 	// AllowChangedCode accepts a run in Dir that used other code for its trainer or strategy.
 	AllowChangedCode bool
+	DropSnapshots    bool // delete the snapshot once the run has finished
 	// If PackModel is set, the final model is saved in Dir. PackModel receives the path of the run's
 	// schema and the model file, and adds whatever is needed to make predictions with that file.
 	PackModel func(schema string, file []byte) ([]byte, error)
@@ -85,7 +86,8 @@ func RunOne(ctx context.Context, cfg RunConfig) (*RunResult, error) {
 		cfg.Opened(cfg.Experiment, d.points)
 	}
 	if done != nil {
-		return cfg.reuse(done)
+		r, err := cfg.reuse(done)
+		return r, errors.Join(err, cfg.pruneSnapshot(d, r))
 	}
 	sim.Start, sim.Keep, sim.Dir = start, d.saveSnapshotIfDue, d.file(FederationDir)
 	logs := &logFiles{dir: d}
@@ -100,7 +102,7 @@ func RunOne(ctx context.Context, cfg RunConfig) (*RunResult, error) {
 		}
 	}
 	r, err := cfg.train(ctx, d, sim)
-	return r, errors.Join(err, logs.close())
+	return r, errors.Join(err, logs.close(), cfg.pruneSnapshot(d, r))
 }
 
 func (cfg *RunConfig) simulation() simulate.RunConfig {

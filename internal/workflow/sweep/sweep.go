@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"runtime"
 	"sync"
@@ -38,6 +39,7 @@ type Config struct {
 
 	// These fields apply to every run; see RunConfig.
 	AllowChangedCode bool
+	DropSnapshots    bool
 	PackModel        func(schema string, file []byte) ([]byte, error)
 
 	// The callbacks below may be nil. They are called in the order listed, and never concurrently.
@@ -71,6 +73,8 @@ type Result struct {
 	OtherVersion int
 	Report       *report.Report
 	Page         string // path of the HTML report; empty if there are no runs
+
+	SnapshotBytes int64 // total size of the snapshots of Runs
 }
 
 // Failure describes why one run of a sweep has no usable result.
@@ -219,6 +223,9 @@ func (s *sweeper) runCell(ctx context.Context, c cell, firstWorker, workers, tot
 		if run, err = readRun(dir); err == nil {
 			s.result.Runs = append(s.result.Runs, *run)
 		}
+		if info, err := os.Stat(filepath.Join(dir, snapshotFile)); err == nil {
+			s.result.SnapshotBytes += info.Size()
+		}
 	}
 	if err == nil && diverged {
 		err = errors.New(r.Result.Diverged)
@@ -232,7 +239,7 @@ func (s *sweeper) runConfig(c cell) RunConfig {
 	return RunConfig{Experiment: c.experiment, Fidelity: s.cfg.Fidelity, Loader: s.cfg.Loader,
 		Dir: filepath.Join(s.cfg.Dir, c.dir), Resume: true, Version: s.cfg.Version,
 		AllowChangedCode: s.cfg.AllowChangedCode, inputs: c.inputs, isCell: true,
-		PackModel: s.cfg.PackModel}
+		PackModel: s.cfg.PackModel, DropSnapshots: s.cfg.DropSnapshots}
 }
 
 func (s *sweeper) notef(format string, args ...any) {

@@ -68,6 +68,8 @@ func (c Override) omits(path string) bool {
 		!strings.Contains(value, path[strings.LastIndex(path, ".")+1:])
 }
 
+func (c Override) removesLiars() bool { return c.Text == "fleet.liars.nodes=0" }
+
 func (c Override) String() string { return fmt.Sprintf("%s %.80s", c.Flag, c.Text) }
 
 // overrides reports whether the command line overrides the setting with the given key.
@@ -97,6 +99,12 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 	if e.overrides("cohort.nodes") {
 		x.Cohort.Share = 0
 	}
+	if s := e.overridden().Fleet.Liars.Share; s != 0 || setting.IsExplicitZero(s) {
+		x.Fleet.Liars.Nodes = 0
+	}
+	if slices.ContainsFunc(e.Overrides, Override.removesLiars) {
+		x.Fleet.Liars.Share = setting.ExplicitZero()
+	}
 	if e.overrides("local.steps") {
 		x.Local.Epochs = 0
 	}
@@ -114,6 +122,9 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 	}
 	if x.Strategy.Name != "fedprox" && x.Strategy.Mu == 0 {
 		x.Strategy.Mu = 0 // only for fedprox is setting.ExplicitZero part of a run's identity
+	}
+	if l := &x.Fleet.Liars; l.Share == 0 && (l.Nodes != 0 || l.Attack == "") {
+		l.Share = 0 // likewise, only where it switches an attack off
 	}
 	for _, c := range e.Overrides {
 		if err := yamlfile.CheckZeros(c.Flag, c.Text, &x); err != nil {

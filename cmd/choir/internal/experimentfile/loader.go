@@ -3,6 +3,8 @@ package experimentfile
 import (
 	"context"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -24,8 +26,9 @@ type Loader struct {
 	mu sync.Mutex
 	// files holds the text encoders of all schemas read so far. Each encoder caches the vectors
 	// that it has computed.
-	files  encoderloader.Files
-	byPath map[string]*schemas.Schema
+	files   encoderloader.Files
+	byPath  map[string]*schemas.Schema
+	printed []string // warnings that the user has seen
 }
 
 // NewLoader returns a loader that stops downloading and encoding when ctx is done.
@@ -44,9 +47,21 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 	l.Doubtful = func(path string, skipped validate.Skipped) {
 		if _, seen := warned.LoadOrStore(path, true); !seen {
 			rowsfile.PrintWarnings(t, skipped, withSetFlags("--numbers 1.249,5 or 1,249.5"))
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.printed = append(l.printed, skipped.Warnings...)
 		}
 	}
 	return l
+}
+
+// Unprinted returns the notes that do not repeat a warning that the loader has printed.
+func (l *Loader) Unprinted(notes []string) []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(notes), func(note string) bool {
+		return slices.ContainsFunc(l.printed, func(w string) bool { return strings.Contains(note, w) })
+	})
 }
 
 // resolve reads a schema and loads its encoders.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,14 +27,14 @@ var splitName = regexp.MustCompile(`^(train|test|val|valid|validation)$|^(\w+)-\
 
 // List returns the training and test files at path, which is a file or a directory. A file belongs
 // to the split that its name or its subdirectory names, and by default to the training split. Other
-// splits are left out. A file that is not named after a split belongs to one client.
-func List(path string) (train, test []File, err error) {
+// splits are unused. A file that is not named after a split belongs to one client.
+func List(path string) (train, test []File, unused []string, err error) {
 	paths, err := findFiles(path)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	if paths[0] == path {
-		return []File{{Path: path}}, nil, nil
+		return []File{{Path: path}}, nil, nil, nil
 	}
 	splits := map[string][]File{}
 	for _, p := range paths {
@@ -47,20 +48,23 @@ func List(path string) (train, test []File, err error) {
 		}
 		if have := splits[split]; have != nil &&
 			(filepath.Dir(have[0].Path) != dir || (have[0].Client == "") != (f.Client == "")) {
-			return nil, nil, fmt.Errorf("%s and %s seem to belong to different data sets; use a "+
+			return nil, nil, nil, fmt.Errorf("%s and %s seem to belong to different data sets; use a "+
 				"directory with the files of one, as shown in %s", have[0].Path, p, Guide)
 		}
 		splits[split] = append(splits[split], f)
 	}
 	if len(splits) == 1 {
 		for _, only := range splits {
-			return only, nil, nil
+			return only, nil, nil, nil
 		}
 	}
 	if splits["train"] == nil && splits["test"] == nil {
-		return nil, nil, fmt.Errorf("%s has no split named train or test; see %s", path, Guide)
+		return nil, nil, nil, fmt.Errorf("%s has no split named train or test; see %s", path, Guide)
 	}
-	return splits["train"], splits["test"], nil
+	train, test = splits["train"], splits["test"]
+	delete(splits, "train")
+	delete(splits, "test")
+	return train, test, slices.Sorted(maps.Keys(splits)), nil
 }
 
 // findFiles returns the .npz and Parquet files at or below path. There is at least one.

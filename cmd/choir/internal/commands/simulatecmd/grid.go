@@ -2,6 +2,7 @@ package simulatecmd
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -110,6 +111,29 @@ func setStrategyDefaults(s *fedavg.StrategySettings) {
 	case "q-fedavg":
 		s.Q = cmp.Or(s.Q, .1)
 	}
+}
+
+// listExamples maps the keys that decide which other keys of their section apply to an example.
+var listExamples = map[string]string{
+	"strategy.name": "--list strategy.name=fedavg,strategy.personal_last=null " +
+		"--list strategy.name=fedper,strategy.personal_last=1",
+	"partition.kind": "--list partition.kind=iid,partition.alpha=null " +
+		"--list partition.kind=dirichlet,partition.alpha=0.5",
+}
+
+// listHint returns the hint for a setting that may suit only some values of a --grid flag, or "".
+func listHint(source *experimentfile.Source, err error) string {
+	bad, ok := errors.AsType[*setting.Error](err)
+	for _, o := range source.Overrides {
+		key, _, _ := strings.Cut(o.Text, "=")
+		section, _, _ := strings.Cut(key, ".")
+		if ok && o.Flag == "--grid" && listExamples[key] != "" && bad.Path != key &&
+			strings.HasPrefix(bad.Path, section+".") {
+			return "to give each " + section + " its own settings, replace --grid with flags such as " +
+				listExamples[key]
+		}
+	}
+	return ""
 }
 
 // combination is a set of overrides that are applied to the same run.

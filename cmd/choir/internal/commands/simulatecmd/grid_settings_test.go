@@ -2,6 +2,7 @@ package simulatecmd
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -65,13 +66,43 @@ func TestEverySettingCanBeSwept(t *testing.T) {
 		t.Fatalf("settings are missing from %q", grids)
 	}
 	for _, grid := range grids {
-		// A sweep rejects equal cells, so two cells prove that the values took effect.
 		f := gridFlags{Experiments: file, Grid: []string{strings.Replace(grid,
 			"seeds=[1],[1,1]", "seeds=[1],[2]", 1)}}
 		if cells, err := countCells(t, f); cells != 2 {
 			t.Errorf("--grid %s gives %d cells: %v", grid, cells, err)
 		}
+		path, values, _ := strings.Cut(f.Grid[0], "=")
+		setups, _, _ := f.setups()
+		for i, s := range setups {
+			got, want := textAt(reflect.ValueOf(s.Experiment), path), splitValues(values)[i]
+			if absolute, _ := filepath.Abs(want); got != want && got != absolute {
+				t.Errorf("%s is %s, want %s", path, got, want)
+			}
+		}
 	}
+}
+
+// textAt returns the value at a dotted path below v, in the notation of sampleOf.
+func textAt(v reflect.Value, path string) string {
+	key, rest, _ := strings.Cut(path, ".")
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.Struct:
+		for _, f := range yamlfile.Fields(v) {
+			if f.Key == key {
+				return textAt(f.Value, rest)
+			}
+		}
+		return "{}"
+	case reflect.Map:
+		return textAt(v.MapIndex(reflect.ValueOf(key)), rest)
+	case reflect.Slice:
+		var items []string
+		for _, item := range v.Seq2() {
+			items = append(items, textAt(item, ""))
+		}
+		return "[" + strings.Join(items, ",") + "]"
+	}
+	return fmt.Sprint(v)
 }
 
 func TestOwnSettingsCombine(t *testing.T) {

@@ -74,7 +74,7 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 			"warnings": append([]string{}, r.Doubts()...),
 		})
 	}
-	if err := printSetups(t.Out, r); err != nil {
+	if err := printSetups(t.Out, r, r.Doubts()); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(t.Out, "report: %s\n", files.Page)
@@ -147,7 +147,7 @@ func setupsTable(r *report.Report) *cli.Table {
 }
 
 // printSetups prints the metrics of each setup, and compares them with published results.
-func printSetups(w io.Writer, r *report.Report) error {
+func printSetups(w io.Writer, r *report.Report, warnings []string) error {
 	if err := setupsTable(r).Print(w, "no runs"); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func printSetups(w io.Writer, r *report.Report) error {
 			return err
 		}
 	}
-	for _, text := range slices.Concat(r.Ended(), r.Doubts()) {
+	for _, text := range slices.Concat(r.Ended(), warnings) {
 		fmt.Fprintln(w, text)
 	}
 	return nil

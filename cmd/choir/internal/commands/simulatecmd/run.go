@@ -28,10 +28,11 @@ type runCommand struct {
 	Fidelity string  `help:"How to simulate (${enum}): math calls the algorithm directly; system runs real coordinators and nodes." enum:"math,system" default:"math"`
 	Out      string  `help:"Write all output files to DIR, which must be empty or not exist. Default: write only the HTML report, to a temporary file." placeholder:"DIR" type:"path"`
 	Resume   bool    `help:"Resume or extend the run in --out, or start a new run if there is none."`
-	changedCodeFlag
+	resumeFlags
 }
 
-type changedCodeFlag struct {
+type resumeFlags struct {
+	DropSnapshots    bool `help:"Delete the snapshots of finished runs to save space. Such runs cannot be extended."`
 	AllowChangedCode bool `help:"Continue runs although the trainer's or strategy's code has changed. Their results record the change. Finished runs are not repeated."`
 }
 
@@ -51,6 +52,7 @@ With --out, the command writes these files to DIR:
   trainer-N.log             what worker N's trainer printed, if anything
   strategy.log              what an external strategy printed, if anything
   snapshot                  the checkpoint for --resume
+  rounds-N/                 the results from before a run of N rounds was extended
 
 --resume continues an interrupted run from its last snapshot. With --fidelity system, it restarts
 the run's coordinators and nodes, whose state stays in DIR until the run finishes. A run cannot be
@@ -123,8 +125,8 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Loader: &loader.Loader,
 		Version: string(version), Dir: c.Out, Resume: c.Resume,
 		PackModel:        loader.Attach,
-		AllowChangedCode: c.AllowChangedCode,
-		Note:             func(text string) { fmt.Fprintln(t.Err, text) },
+		AllowChangedCode: c.AllowChangedCode, DropSnapshots: c.DropSnapshots,
+		Note: func(text string) { fmt.Fprintln(t.Err, text) },
 		Stage: func(name string) {
 			stages.Begin(name)
 			// Restart the meter at each stage, so that its time estimate does not include the setup
@@ -154,7 +156,10 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	if c.JSON() {
 		err = errors.Join(err, cli.PrintJSON(t.Out, r.Result))
 	} else {
-		err = errors.Join(err, printRun(t.Out, r.Run, c.Out))
+		run := r.Run
+		run.Result = new(*r.Result)
+		run.Result.Notes = loader.Unprinted(r.Result.Notes)
+		err = errors.Join(err, printRun(t.Out, run, c.Out))
 	}
 	return c.addHint(ctx, &x, err)
 }

@@ -15,6 +15,9 @@ import (
 	"choir.example/simulate"
 )
 
+// largeSnapshots is the total size in bytes from which a sweep says how to delete its snapshots.
+const largeSnapshots = 50e6
+
 // sweepCommand implements `choir simulate sweep`.
 type sweepCommand struct {
 	gridFlags
@@ -24,7 +27,7 @@ type sweepCommand struct {
 	Out      string `help:"Output directory for the report and for one subdirectory per run." placeholder:"DIR" type:"path" required:""`
 	Shard    string `help:"Run only shard I of N. Default: the shard set by a Kubernetes Indexed Job or a Slurm array, otherwise the whole sweep." placeholder:"I/N"`
 	Parallel int    `help:"Number of runs (cells) to execute at the same time; they share the workers. Default: one per worker." placeholder:"N"`
-	changedCodeFlag
+	resumeFlags
 }
 
 // Help returns the detailed text for --help.
@@ -75,7 +78,8 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 	loader := experimentfile.NewLoader(ctx, t)
 	r, err := sweep.Run(ctx, sweep.Config{
 		Setups: setups, Shard: shard.Shard, Dir: c.Out, Fidelity: simulate.Fidelity(c.Fidelity),
-		Parallel: c.Parallel, Workers: c.Workers, Version: string(version),
+		Parallel: c.Parallel, Workers: c.Workers,
+		Version: string(version), DropSnapshots: c.DropSnapshots,
 		Loader: &loader.Loader, PackModel: loader.Attach, AllowChangedCode: c.AllowChangedCode,
 		Planned: func(cells, total int) {
 			if shard.Count > 1 {
@@ -103,10 +107,14 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 			r.Cells), "run the same command again to continue")
 	}
 	printSkipped(t.Err, r)
+	if r.SnapshotBytes >= largeSnapshots {
+		fmt.Fprintf(t.Err, "the snapshots take %s; unless you will add rounds, run the same command "+
+			"with --drop-snapshots to delete them\n", format.Bytes(r.SnapshotBytes))
+	}
 	if err != nil {
 		return err
 	}
-	return c.printResult(t, r, rejected, explainFailures(r.Failed, sources))
+	return c.printResult(t, loader, r, rejected, explainFailures(r.Failed, sources))
 }
 
 // shard returns the shard that this machine runs, from --shard or from the scheduler's environment.
@@ -121,15 +129,16 @@ func (c *sweepCommand) shard() (shardChoice, error) {
 // runs that never started because their settings are invalid. The errors of those runs have already
 // been printed.
 func (c *sweepCommand) printResult(
-	t *cli.Terminal, r *sweep.Result, rejected, failed []failedCell,
+	t *cli.Terminal, loader *experimentfile.Loader, r *sweep.Result, rejected, failed []failedCell,
 ) (err error) {
+	warnings := loader.Unprinted(r.Report.Doubts())
 	if c.JSON() {
 		err = cli.PrintJSON(t.Out, map[string]any{
 			"cells": r.Total, "share": r.Cells, "done": len(r.Runs), "skipped": r.Skipped,
 			"failed": append(rejected, failed...), "setups": summarizeSetups(r.Report),
 			"report": r.Page, "warnings": append([]string{}, r.Report.Doubts()...),
 		})
-	} else if err = printSetups(t.Out, r.Report); err == nil && r.Page != "" {
+	} else if err = printSetups(t.Out, r.Report, warnings); err == nil && r.Page != "" {
 		_, err = fmt.Fprintf(t.Out, "report: %s\n", r.Page)
 	}
 	if err != nil {
@@ -171,7 +180,7 @@ func explainFailures(failures []sweep.Failure, sources []*experimentfile.Source)
 	cells := make([]failedCell, len(failures))
 	for i, f := range failures {
 		err := sources[f.Setup].Explain(f.Err)
-		cells[i] = failedCell{Cell: f.Cell, Reason: err.Error()}
+		cells[i] = failedCell{Cell: f.Cell, Reason: err.Error(), Hint: listHint(sources[f.Setup], err)}
 		if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
 			cells[i].Hint = hinted.Hint
 		}
