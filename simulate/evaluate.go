@@ -41,6 +41,9 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 		return t.evaluateTrainerData(ctx, round, params)
 	}
 	set, network, evalTask := &t.data.Test, t.algorithm.Network, t.task()
+	if t.exp.Evaluation.Every == 0 && t.data.LabelKind() != schemas.Numeric && t.trainers == nil {
+		evalTask = nil // its metrics can take longer than a built-in model's round
+	}
 	p := t.predictor(ctx, params, serverIndex)
 	n, classes := set.Len(), network.Outputs()/max(set.Targets, 1)
 	parts, out := make([]Measured, numChunks(n)), make([]float32, len(set.Y)*classes)

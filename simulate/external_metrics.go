@@ -3,10 +3,12 @@ package simulate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 
+	"choir.example/internal/eval"
 	"choir.example/internal/job/trainer"
 	"choir.example/model"
 )
@@ -49,7 +51,7 @@ func (t *trial) recordTraining() {
 	}
 }
 
-// meanOf returns each metric's mean, weighted by examples, and warns about dropped metrics.
+// meanOf returns each metric's mean, weighted by examples, and records the warnings.
 func (t *trial) meanOf(reports []trainer.ExactMetrics) map[string]float64 {
 	terms, examples := map[string][]float64{}, map[string]float64{}
 	for _, r := range reports {
@@ -66,7 +68,7 @@ func (t *trial) meanOf(reports []trainer.ExactMetrics) map[string]float64 {
 		}
 		means[name] /= examples[name]
 	}
-	if warning := trainer.DroppedFrom(reports); warning != "" {
+	for _, warning := range trainer.WarningsOf(reports) {
 		t.warn(warning)
 	}
 	return means
@@ -92,6 +94,10 @@ func (t *trial) evaluateNodes(
 			func(s *trainer.Session) error {
 				e, err := s.Evaluate(ctx)
 				if e.Examples > 0 {
+					if e.MeanLoss() >= eval.MaxCrossEntropy {
+						t.warn(fmt.Sprintf("an evaluator's loss is capped at %d; report a larger one in "+
+							"task.metrics", eval.MaxCrossEntropy))
+					}
 					sum.Add(e)
 					reports, accuracies = append(reports, s.Exact), append(accuracies, e.Accuracy())
 				}
@@ -110,8 +116,8 @@ func (t *trial) evaluateNodes(
 
 // reservedName matches choir's metric prefixes, the columns that reports add to pointColumns, and
 // names that a spreadsheet would read as a formula.
-var reservedName = regexp.MustCompile(`^((eval|server|validation|personal|settings)\.|[-+@]|` +
-	`(setup|name|seed|fidelity|rounds|seconds|diverged|skipped_rounds|log_loss|backdoor)$)`)
+var reservedName = regexp.MustCompile(`^((eval|server|validation|personal|settings|rounds_to)\.|` +
+	`[-+@]|(setup|name|seed|fidelity|rounds|seconds|diverged|skipped_rounds|log_loss|backdoor)$)`)
 
 // evaluationName adds "eval." to the name of an evaluator's metric if choir uses that name itself.
 func (t *trial) evaluationName(name string) string {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -215,5 +216,14 @@ func TestEvaluatorGetsTheRound(t *testing.T) {
 		if got := resultOf(t, x, RunConfig{Workers: 1, Fidelity: f}).Metrics["round"]; got != 4 {
 			t.Errorf("%s: the last evaluation is of round %v, want 4", f, got)
 		}
+	}
+}
+
+func TestCappedLossIsReported(t *testing.T) {
+	tier.Programs.Require(t)
+	script := strings.Replace(counter, `None, model["w"][0]`, "None, 800", 1)
+	r := resultOf(t, withTrainer(t, counting(t), "json", script), RunConfig{})
+	if notes := strings.Join(r.Notes, "; "); !strings.Contains(notes, "loss is capped at 64") {
+		t.Errorf("the loss is %v, and the notes are %q", r.Final.Loss, notes)
 	}
 }

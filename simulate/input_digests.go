@@ -111,7 +111,7 @@ func (t *trial) recordInputs() error {
 	if !ok || !changed.OnlyCode || !t.cfg.AllowChangedCode {
 		return err
 	}
-	t.result.Inputs = now
+	t.result.Inputs, t.result.CodeChanged = now, true
 	if s := t.cfg.Start; s != nil {
 		t.result.Notes = slices.Clone(s.Result.Notes)
 	}

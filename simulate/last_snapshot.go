@@ -13,7 +13,7 @@ import (
 // lastCommonRound returns the last round that is the same in every longer run. The final round is
 // always evaluated, so it qualifies only if a longer run would evaluate it too.
 func (t *trial) lastCommonRound() int {
-	if t.rounds%cmp.Or(t.exp.Evaluation.Every, 1) == 0 {
+	if t.rounds%cmp.Or(t.exp.Evaluation.Every, 1) == 0 && !t.defersOwnModels() {
 		return t.rounds
 	}
 	return t.rounds - 1

@@ -92,6 +92,7 @@ choir.serve_strategy(aggregate)`)
 	cfg.AllowChangedCode, x.Rounds, x.Strategy.Dir = true, x.Rounds+2, t.TempDir()
 	got, want := resultOf(t, x, cfg), resultOf(t, x, RunConfig{})
 	if !reflect.DeepEqual(got.Series, want.Series) || !reflect.DeepEqual(got.Inputs, want.Inputs) ||
+		!got.CodeChanged || want.CodeChanged ||
 		!strings.Contains(strings.Join(got.Notes, " "), "after round 2: strategy.module.limit") {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}

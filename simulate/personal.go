@@ -15,12 +15,13 @@ import (
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/simulate/federation"
+	"choir.example/simulate/partition"
 
 	"golang.org/x/sync/errgroup"
 )
 
 // PersonalSettings configure the evaluation of each node on its own examples. It takes place in
-// each evaluated round.
+// the last round, or in each evaluated round if evaluation.every is set.
 type PersonalSettings struct {
 	// Fraction of each node's examples that is held out for evaluation. 0 disables this evaluation.
 	Holdout float64 `json:"holdout,omitempty" yaml:"holdout"`
@@ -58,8 +59,17 @@ func (t *trial) hasPersonalLayers() bool {
 	return personal || t.trainers != nil && len(t.trainers.initialParams.External.Personal) > 0
 }
 
+// defersOwnModels reports whether the nodes have own models that only the last round evaluates.
+// Evaluating all nodes costs much more than training a few.
+func (t *trial) defersOwnModels() bool {
+	// With validation, any round may be released, and Result.Personal has only held-out accuracies.
+	anyRound := t.validator != nil && (t.holdout == nil || t.data.LabelKind() == schemas.Numeric)
+	return t.exp.Evaluation.Every == 0 && !anyRound && !t.exp.usesTrainerData() &&
+		(t.holdout != nil || t.hasPersonalLayers())
+}
+
 // evaluateOwnModels records the current round's metrics of the nodes' own models, if they have any.
-func (t *trial) evaluateOwnModels(ctx context.Context) error {
+func (t *trial) evaluateOwnModels(ctx context.Context, last bool) error {
 	const unused = "these metrics are for the federated model without the personal layers, which " +
 		"no node uses; to evaluate the nodes' own models, "
 	switch {
@@ -70,7 +80,10 @@ func (t *trial) evaluateOwnModels(ctx context.Context) error {
 		// The trainer's evaluation has already used the personal tensors.
 	case t.holdout == nil && t.data.Test.Targets != 1:
 		t.warn(unused + "set evaluation.personal.holdout")
-	default:
+	case t.holdout == nil && t.lacksTestOwners():
+		t.warn(unused + "give the test examples' clients (client_test in an .npz file), or set " +
+			"evaluation.personal.holdout")
+	case last || !t.defersOwnModels():
 		t.result.Personal = nil
 		err := t.engine.measurePersonal(ctx)
 		if !errors.Is(err, model.ErrDiverged) {
@@ -123,16 +136,25 @@ func (e *syncEngine) measurePersonal(ctx context.Context) error {
 	return e.trial.recordScores(scores)
 }
 
+// lacksTestOwners reports whether the nodes are real clients whose test examples are unknown.
+func (t *trial) lacksTestOwners() bool {
+	_, byColumn := t.partitioner.(partition.Column)
+	return byColumn && (!t.partitionedByOwner() || t.data.TestOwners == nil)
+}
+
 // testExamplesOfNodes divides the indices of the test examples among the nodes.
 func (t *trial) testExamplesOfNodes() [][]int32 {
-	byNode := make([][]int32, len(t.parts))
+	if t.testParts != nil {
+		return t.testParts
+	}
+	t.testParts = make([][]int32, len(t.parts))
 	for i, node := range t.nodesOf(t.data.Test.Y, t.data.TestOwners) {
 		if t.distorter != nil {
 			node = i % len(t.parts) // see distortTest
 		}
-		byNode[node] = append(byNode[node], int32(i))
+		t.testParts[node] = append(t.testParts[node], int32(i))
 	}
-	return byNode
+	return t.testParts
 }
 
 // recordScores summarises the nodes' results.

@@ -62,6 +62,8 @@ type Result struct {
 	// trainer code) under a key such as data.path. It is nil if the run has no such inputs, or if
 	// it started without recording them.
 	Inputs map[string]string `json:"inputs,omitempty"`
+	// CodeChanged is true if earlier rounds used other code than Inputs describes.
+	CodeChanged bool `json:"code_changed,omitempty"`
 	// Version is the version of choir that finished the run, or "development" if the build
 	// information contains none.
 	Version string `json:"version,omitempty"`

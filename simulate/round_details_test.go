@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
+	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
 
@@ -20,13 +21,16 @@ func TestTrainerMetricsOfEveryRound(t *testing.T) {
 	tier.Programs.Require(t)
 	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 3,
 		Evaluation: EvaluationSettings{Every: 3}}, "json", `
-import choir
+import choir, warnings
 @choir.trainer
 def train(model, rows, task):
     n = task.node_settings["partition-id"] + 1
     task.metrics["tiny"] = 3e-8 * n
     if task.round == 2:
         task.metrics.update(second=5, broken=float("nan"))
+    if task.round < 3:
+        for i in range(99 if task.round == 1 else 1):
+            warnings.warn(f"odd {i * n}")
     return n
 @choir.evaluator
 def evaluate(model, task):
@@ -37,7 +41,8 @@ choir.serve({"w": [0]})
 	whole, snapshots := snapshotsOf(t, x, RunConfig{Workers: 2})
 	d := whole.Details
 	if len(d) != 3 || len(d[0].Metrics) != 1 || math.Abs(d[0].Metrics["train.tiny"]-7e-8) > 1e-20 ||
-		d[1].Metrics["train.second"] != 5 || !strings.Contains(d[1].Warnings[0], `"broken"`) ||
+		d[1].Metrics["train.second"] != 5 || !strings.Contains(d[1].Warnings[1], `"broken"`) ||
+		len(d[0].Warnings) != 9 || d[1].Warnings[0] != "trainer: odd 0" ||
 		d[2].Metrics["eval.round"] != 3 || d[2].Metrics["f1"] != .5 || d[2].Warnings != nil {
 		t.Errorf("%+v", d)
 	}
@@ -119,6 +124,51 @@ func TestPersonalAccuracyOfEveryRound(t *testing.T) {
 	notes := resultOf(t, x, RunConfig{Fidelity: System}).Notes
 	if !strings.Contains(strings.Join(notes, ""), "no node uses") {
 		t.Errorf("the system fidelity has the notes %q", notes)
+	}
+}
+
+func TestCostlyMetricsWaitForTheLastRound(t *testing.T) {
+	x := skewed()
+	x.Strategy = fedavg.StrategySettings{Name: "fedper", PersonalLast: 1}
+	x.Rounds, x.Evaluation.Every = 2, 0
+	var file bytes.Buffer
+	snapshotsOf(t, x, RunConfig{KeepLast: func(s *Snapshot) error {
+		_, err := s.WriteTo(&file)
+		return err
+	}})
+	last, err := ReadSnapshot(&file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	x.Rounds = 4
+	d, extended := resultOf(t, x, RunConfig{}).Details, resultOf(t, x, RunConfig{Start: last}).Details
+	if len(d) != 1 || d[0].Round != 4 || !reflect.DeepEqual(d, extended) {
+		t.Errorf("long run %+v, extended run %+v", d, extended)
+	}
+}
+
+// Two clients give opposite labels to the same inputs. Their own models can be always right, but
+// any single model is right half of the time.
+func TestPersonalAccuracyNeedsTestOwners(t *testing.T) {
+	set, owners := dataset.Dataset{}.Train, []int32{}
+	set.Input, set.Targets, set.Classes = []int{1}, 1, 2
+	for i := range 400 {
+		set.X, set.Y = append(set.X, float32(i%2*2-1)), append(set.Y, float32((i+i/200)%2))
+		owners = append(owners, int32(i/200))
+	}
+	data := &dataset.Dataset{Train: set, Test: set, TestOwners: owners, Natural: "client",
+		Columns: map[string][]int32{"client": owners}}
+	x := Experiment{Own: Own{Data: data}, Partition: partition.Settings{Kind: "natural"}, Rounds: 10,
+		Architecture: model.Architecture{Name: "mlp", Hidden: []int{8}},
+		Strategy:     fedavg.StrategySettings{Name: "fedper", PersonalLast: 1}}
+	r := resultOf(t, x, RunConfig{})
+	if r.Final.Accuracy != .5 || r.Details[0].Metrics["personal.accuracy"] != 1 {
+		t.Errorf("accuracy %v, details %+v", r.Final.Accuracy, r.Details)
+	}
+	data.TestOwners = nil
+	d := resultOf(t, x, RunConfig{}).Details[9]
+	if d.Metrics != nil || !strings.Contains(d.Warnings[0], "client_test") {
+		t.Errorf("without test owners: %+v", d)
 	}
 }
 

@@ -230,7 +230,8 @@ func (t *trial) finishRound(
 		if err := cmp.Or(err, checkLoss(m)); err != nil {
 			return false, &roundError{round, err}
 		}
-		if err := t.evaluateOwnModels(ctx); err != nil {
+		reached = t.exp.Target.Accuracy > 0 && m.Accuracy >= t.exp.Target.Accuracy
+		if err := t.evaluateOwnModels(ctx, round == t.rounds || reached || stalled); err != nil {
 			return false, &roundError{round, err}
 		}
 	}
@@ -251,7 +252,7 @@ func (t *trial) finishRound(
 	}
 	if measured {
 		p.Accuracy, p.Loss, p.AUC = m.Accuracy, m.Loss, m.AUC
-		reached = t.recordMeasurement(&p, m)
+		t.recordMeasurement(&p, m)
 	}
 	if t.cfg.Progress != nil {
 		t.cfg.Progress(p)
@@ -273,9 +274,8 @@ func (t *trial) point(round, counted int) Point {
 	}
 }
 
-// recordMeasurement records the metrics of a round's model, and reports whether the target accuracy
-// has been reached.
-func (t *trial) recordMeasurement(p *Point, m Measured) (reached bool) {
+// recordMeasurement records the metrics of a round's model.
+func (t *trial) recordMeasurement(p *Point, m Measured) {
 	t.result.Final = m
 	t.result.Series = append(t.result.Series,
 		Measurement{p.Round, m, p.Digest, p.Counted, t.result.Spent})
@@ -285,7 +285,6 @@ func (t *trial) recordMeasurement(p *Point, m Measured) (reached bool) {
 			t.result.RoundsTo[key] = p.Round
 		}
 	}
-	return t.exp.Target.Accuracy > 0 && m.Accuracy >= t.exp.Target.Accuracy
 }
 
 // accuracyKey formats an accuracy as a key of Result.RoundsTo, with two decimals or more if needed.

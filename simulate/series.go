@@ -126,7 +126,15 @@ var pointColumns = []string{"round", "accuracy", "loss", "model_digest", "update
 // WriteCSV writes points as CSV with a header row. The metrics in Point.Details come last, sorted
 // by name. Metrics that were not evaluated are left empty.
 func WriteCSV(w io.Writer, points []Point) error {
-	c, all := csv.NewWriter(w), map[string]float64{}
+	if err := csv.NewWriter(w).WriteAll(CSVRows(points)); err != nil {
+		return fmt.Errorf("write rounds: %w", err)
+	}
+	return nil
+}
+
+// CSVRows returns the cells that WriteCSV writes.
+func CSVRows(points []Point) [][]string {
+	all := map[string]float64{}
 	for _, p := range points {
 		maps.Copy(all, p.details().Metrics)
 	}
@@ -158,8 +166,5 @@ func WriteCSV(w io.Writer, points []Point) error {
 		}
 		rows = append(rows, row)
 	}
-	if err := c.WriteAll(rows); err != nil {
-		return fmt.Errorf("write rounds: %w", err)
-	}
-	return nil
+	return rows
 }

@@ -275,7 +275,7 @@ func (t *trial) restore() error {
 		t.result.Metrics = nil // they describe the last round of a shorter run
 	}
 	if !maps.Equal(now.Inputs, s.Result.Inputs) { // recordInputs has accepted changed code
-		t.result.Inputs, t.result.Notes = now.Inputs, now.Notes
+		t.result.Inputs, t.result.Notes, t.result.CodeChanged = now.Inputs, now.Notes, true
 	}
 	return nil
 }

@@ -80,6 +80,7 @@ type trial struct {
 	overflowed bool         // true if a masked sum overflowed, which voids the round
 
 	details   RoundDetails // metrics and warnings of the current round
+	testParts [][]int32    // cached result of testExamplesOfNodes
 	evaluated int          // round whose model is being evaluated
 	engine    *syncEngine  // holds the nodes' personal layers; nil with the System fidelity
 }

@@ -1192,10 +1192,26 @@ def _answer(connection, adapter):
                 file, loaded = _load(adapter, task, personal), task.model
             task._stored_state = adapter.state
             rows = Rows(wire, task, adapter) if task.rows else None
-            wire.send(*_REQUESTS[task.do](adapter, file, rows, task))
+            wire.send(*_handle(adapter, file, rows, task))
         except Exception as error:
             traceback.print_exc()
             wire.send({"error": f"{type(error).__name__}: {error}"[:500]})
+
+
+def _handle(adapter, file, rows, task):
+    """Returns a request's reply and body. In a simulation, the reply includes Python's warnings."""
+    if "CHOIR_WORKER" not in os.environ or task.do == "predict":
+        return _REQUESTS[task.do](adapter, file, rows, task)
+    texts, show = {}, warnings.showwarning
+
+    def collect(message, *args, **kwargs):
+        texts[" ".join(str(message).split())[:200]] = None
+        show(message, *args, **kwargs)
+
+    with warnings.catch_warnings():  # also forgets the warnings that earlier requests have shown
+        warnings.showwarning = collect
+        reply, body = _REQUESTS[task.do](adapter, file, rows, task)
+    return {**reply, "warnings": list(texts)[:8]}, body
 
 
 def _hello(request):

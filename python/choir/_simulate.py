@@ -182,14 +182,11 @@ def _read(path: Path, axes: Mapping[str, list[Any]]) -> list[dict[str, Any]]:
         raise SimulationError(f"{_binary()} wrote no {path.name}; install the version that matches this package")
     with path.open(encoding="utf-8", newline="") as file:
         records = [{key: _value(key, cell) for key, cell in row.items()} for row in csv.DictReader(file)]
-    # The files omit settings that are constant or zero, but callers group by every key of their grid.
+    # The files omit settings that are constant, but callers group by every key of their grid.
     for key, values in json.loads(_json(axes)).items():
-        zeros = [v for v in values if not v]
-        for record in records:
-            if len(values) == 1:
+        if len(values) == 1:
+            for record in records:
                 record.setdefault(key, _value(key, _json(values[0])))
-            elif len(zeros) == 1 and record.get(key, "") is None and not key.startswith(_FREE_FORM):
-                record[key] = _value(key, _json(zeros[0]))
     return records
 
 

@@ -40,10 +40,10 @@ func (r *Report) Crosses() (all []*Cross) {
 	}
 	tables := map[string]*Cross{}
 	for _, group := range r.groups() {
-		if keys := varyingKeys(group); len(keys) == 2 {
+		if keys := slices.Sorted(slices.Values(labelKeys(group))); len(keys) == 2 {
 			c := &Cross{Title: group[0].Name(), RowKey: keys[0], ColumnKey: keys[1]}
 			for _, s := range group {
-				c.put(s.values[keys[0]], s.values[keys[1]], s)
+				c.put(r.shown(s, keys[0]), r.shown(s, keys[1]), s, r.rankedAccuracy(s))
 			}
 			all = append(all, c)
 		}
@@ -55,7 +55,7 @@ func (r *Report) Crosses() (all []*Cross) {
 			tables[b.Table] = &Cross{Title: b.Table}
 			all = append(all, tables[b.Table])
 		}
-		tables[b.Table].put(b.Row, b.Column, group[0])
+		tables[b.Table].put(b.Row, b.Column, group[0], r.rankedAccuracy(group[0]))
 	}
 	all = slices.DeleteFunc(all, func(c *Cross) bool { return len(c.Rows) < 2 && len(c.Columns) < 2 })
 	for _, c := range all {
@@ -67,7 +67,7 @@ func (r *Report) Crosses() (all []*Cross) {
 // Grids renders the tables from Crosses as SVG heat maps.
 func (r *Report) Grids() (all []Figure) {
 	what := ": accuracy"
-	if r.PersonalNote() != "" {
+	if r.PersonalNote() != "" && r.sameHoldout() {
 		what += " of the nodes' own models"
 	}
 	for _, c := range r.Crosses() {
@@ -86,7 +86,7 @@ func (r *Report) Grids() (all []Figure) {
 }
 
 // put adds a setup to the table at the given row and column.
-func (c *Cross) put(row, column string, s *Setup) {
+func (c *Cross) put(row, column string, s *Setup, final Spread) {
 	i, k := indexOrAppend(&c.Rows, row), indexOrAppend(&c.Columns, column)
 	for len(c.Cells) <= i {
 		c.Cells = append(c.Cells, nil)
@@ -94,7 +94,7 @@ func (c *Cross) put(row, column string, s *Setup) {
 	for len(c.Cells[i]) <= k {
 		c.Cells[i] = append(c.Cells[i], Cell{Mean: math.NaN(), Text: cellText(math.NaN())})
 	}
-	found, published := s.headlineAccuracy()
+	found, published := s.headlineAccuracy(final)
 	c.Cells[i][k] = Cell{Mean: found.Mean, Text: cellText(found.Mean), Published: published,
 		Diverged: s.Diverged()}
 	c.Published, c.Diverged = c.Published || published != "", c.Diverged || s.Diverged() != ""
@@ -112,13 +112,13 @@ func indexOrAppend(list *[]string, name string) int {
 // headlineAccuracy returns the accuracy to show in a table cell, which is normally the final
 // accuracy. If a paper reports an accuracy for the same settings, headlineAccuracy returns the
 // accuracy at the rounds that the paper reports, together with the paper's value.
-func (s *Setup) headlineAccuracy() (found Spread, published string) {
+func (s *Setup) headlineAccuracy(final Spread) (found Spread, published string) {
 	for _, e := range s.Expected() {
 		if e.Metric == "accuracy" {
 			return s.spreadOf(func(r *Run) (float64, bool) { return e.Found(r.Result) }), cellText(e.Value)
 		}
 	}
-	return s.usedAccuracy(), ""
+	return final, ""
 }
 
 // finish sorts the rows and columns, fills in missing cells, and computes the shading.

@@ -61,11 +61,15 @@ func (r *Report) Figures() (all []Figure) {
 		if seen[file]++; seen[file] > 1 {
 			file += fmt.Sprintf("-%d", seen[file])
 		}
-		for _, name := range p.metrics() {
+		for _, name := range limited(p.metrics()) {
 			if !classifies && (name == "accuracy" || name == "loss" && !onlyLoss) {
 				continue
 			}
 			c := p.chart(metricTitle(name), "round", name)
+			if strings.HasPrefix(name, "personal.") &&
+				!slices.ContainsFunc(c.Lines, func(l plot.Line) bool { return len(l.X) > 1 }) {
+				continue // only the last round was evaluated
+			}
 			// LaTeX's \includegraphics may take a dot for the start of the extension.
 			all = append(all, Figure{file + "-" + fileName(strings.ReplaceAll(name, ".", "-")), c.SVG(), ""})
 		}
@@ -125,13 +129,17 @@ func (p panel) chart(what, x, metric string) plot.Chart {
 	what = truncate(what, maxTitleLength-8)
 	c := plot.Chart{Title: truncate(p.title, maxTitleLength-len(what)) + ": " + what, XLabel: x}
 	for i, s := range p.setups {
-		l := s.curve(metric)
+		l, seeds := s.curve(metric)
 		l.Name = p.names[i]
 		if n := len(l.Y); n > 0 && l.Name == "" {
 			l.Name, l.End = format.Metric(l.Y[n-1])+" (final)", true
 		}
-		if n := len(s.Runs); n > 1 {
-			l.Name += fmt.Sprintf(", %d seeds", n)
+		if len(s.Runs) > 1 && seeds != nil {
+			l.Name += fmt.Sprint(", ", slices.Min(seeds))
+			if slices.Max(seeds) > slices.Min(seeds) {
+				l.Name += fmt.Sprint("–", slices.Max(seeds))
+			}
+			l.Name += " seeds"
 		}
 		if len(l.Y) == 0 && s.Diverged() == "" {
 			l.Name = "" // The empty line stays, so that each setup has one colour in all charts.
@@ -153,8 +161,8 @@ func truncate(text string, maxN int) string {
 }
 
 // curve returns a metric's mean and range in each round, over the runs that were evaluated in that
-// round.
-func (s *Setup) curve(metric string) (l plot.Line) {
+// round, and the number of those runs.
+func (s *Setup) curve(metric string) (l plot.Line, seeds []int) {
 	type sum struct {
 		total, low, high float64
 		n                int
@@ -172,12 +180,13 @@ func (s *Setup) curve(metric string) (l plot.Line) {
 	}
 	for _, round := range slices.Sorted(maps.Keys(byRound)) {
 		at := byRound[round]
+		seeds = append(seeds, at.n)
 		l.X, l.Y = append(l.X, float64(round)), append(l.Y, at.total/float64(at.n))
 		if len(s.Runs) > 1 {
 			l.Low, l.High = append(l.Low, at.low), append(l.High, at.high)
 		}
 	}
-	return l
+	return l, seeds
 }
 
 // trafficUnit chooses a byte unit for the traffic axis. The last result is false if any setup lacks

@@ -32,8 +32,4 @@ func Example() {
 	// 1 setup with 2 runs
 	// blobs-accuracy.svg
 	// blobs-loss.svg
-	// blobs-calibration_error.svg
-	// blobs-f1.svg
-	// blobs-perplexity.svg
-	// blobs-surest_80.svg
 }

@@ -66,7 +66,7 @@ func TestInputsTellSetupsApart(t *testing.T) {
 		// the command form that the warning suggests
 		{wrapped(0, "run", "t.py"), wrapped(1, "run", "t.py"), "x: 0, 1: 1.00", ""},
 		{trained("/a", "1", 0, 1), trained("/a", "2", 1, .5),
-			`x command=["python3","t.py@1"]: 0: 1.00; x command=["python3","t.py@2"]: 1: 0.50`, ""},
+			`x command=t.py@1: 0: 1.00; x command=t.py@2: 1: 0.50`, ""},
 		{trained("/a", "1", 0, 1), trained("/b", "1", 1, .5), "x: 0, 1: 0.75",
 			"in 2 different directories"},
 		{trained("/a", "1", 0, 1), trained("/b", "1", 0, .5),

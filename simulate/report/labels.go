@@ -1,47 +1,65 @@
 package report
 
 import (
-	"path/filepath"
-	"regexp"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"reflect"
 	"slices"
 	"strings"
+
+	"choir.example/simulate"
 )
 
-// shown returns a setting's value for a label. An external strategy is named after its script.
-func (s *Setup) shown(key string) string {
-	if key == "strategy.name" {
-		command := s.Runs[0].Experiment.Strategy.Command
-		i := slices.IndexFunc(command, func(word string) bool { return filepath.Ext(word) == ".py" })
-		if i >= 0 {
-			return filepath.Base(command[i])
-		}
+// value returns a setting of one of the report's setups, or "" if it is unset. Settings omit zeros,
+// so value restores a zero if another setup of the same kind, such as one strategy, has the key.
+func (r *Report) value(s *Setup, key string) string {
+	section := key[:strings.LastIndexByte(key, '.')+1]
+	kinds := []string{section + "name", section + "kind", section + "mechanism", sectionName(key)}
+	if s.values[key] == "" && slices.ContainsFunc(r.Setups, func(o *Setup) bool {
+		return o.values[key] != "" &&
+			!slices.ContainsFunc(kinds, func(k string) bool { return o.values[k] != s.values[k] })
+	}) {
+		return literalZero(reflect.TypeFor[simulate.Experiment](), key)
 	}
 	return s.values[key]
 }
 
-// opaqueValue matches a value that contains an input's digest or an absolute path.
-var opaqueValue = regexp.MustCompile(`@([0-9a-f]{8}|unverified)|(^|["=])(/|[A-Z]:\\)`)
-
-// isOpaque reports whether a setting is a command, a digest or a path, and so makes a poor label.
-func isOpaque(group []*Setup, key string) bool {
-	return strings.HasSuffix(key, ".command") || strings.HasSuffix(key, ".dir") ||
-		slices.ContainsFunc(group, func(s *Setup) bool { return opaqueValue.MatchString(s.values[key]) })
+// literalZero returns "0" or "false" for a setting whose zero does not select a default.
+func literalZero(section reflect.Type, key string) string {
+	name, rest, _ := strings.Cut(key, ".")
+	for _, f := range reflect.VisibleFields(section) {
+		tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		switch zero := reflect.Zero(f.Type); {
+		case tag != name:
+		case zero.Kind() == reflect.Struct:
+			return literalZero(f.Type, rest)
+		case f.Tag.Get("usual") != "":
+		case zero.CanInt() || zero.CanUint() || zero.CanFloat() || zero.Kind() == reflect.Bool:
+			return fmt.Sprint(zero)
+		}
+	}
+	return ""
 }
 
-// implied reports whether setups that agree in the keys `by` also agree in key.
-func implied(group []*Setup, key string, by ...string) bool {
-	seen := map[string]string{}
-	for _, s := range group {
-		var id strings.Builder
-		for _, k := range by {
-			id.WriteString(s.shown(k) + "\n")
-		}
-		if v, ok := seen[id.String()]; ok && v != s.shown(key) {
-			return false
-		}
-		seen[id.String()] = s.shown(key)
+// shown returns a setting's value for a label. An external strategy is named after its command. A
+// command starts at its Python script, unless the setups differ in the words before that.
+func (r *Report) shown(s *Setup, key string) string {
+	if key == "strategy.name" {
+		return cmp.Or(r.shown(s, "strategy.command"), s.values[key])
 	}
-	return true
+	var words []string
+	if !strings.HasSuffix(key, ".command") || json.Unmarshal([]byte(s.values[key]), &words) != nil {
+		return r.value(s, key)
+	}
+	script := slices.IndexFunc(words, func(w string) bool { return strings.Contains(w+"@", ".py@") })
+	if script > 0 && !slices.ContainsFunc(r.Setups, func(o *Setup) bool {
+		return o.values[key] != "" &&
+			!strings.HasPrefix(o.values[key], `["`+strings.Join(words[:script], `","`)+`"`)
+	}) {
+		words = words[script:]
+	}
+	return strings.Join(words, " ")
 }
 
 // sectionName returns the ".name" key of a setting's top-level section, such as strategy.name.
@@ -50,26 +68,19 @@ func sectionName(key string) string {
 	return section + ".name"
 }
 
-// labelKeys returns the settings that vary within an experiment. It omits opaque settings that
-// follow from their section's name, such as the command of an external strategy.
-func labelKeys(group []*Setup) []string {
-	keys := varyingKeys(group)
-	if !implied(group, "strategy.name") && !slices.Contains(keys, "strategy.name") {
-		keys = append(keys, "strategy.name")
-	}
-	return slices.DeleteFunc(namesFirst(keys), func(key string) bool {
-		return key != sectionName(key) && isOpaque(group, key) && implied(group, key, sectionName(key))
-	})
-}
-
-// tableKeys is like labelKeys, but keeps an opaque setting only if two setups differ in no other.
-func tableKeys(group []*Setup) []string {
-	keys := labelKeys(group)
-	for i := len(keys) - 1; i >= 0; i-- {
-		others := slices.Concat(keys[:i], keys[i+1:])
-		if isOpaque(group, keys[i]) && implied(group, keys[i], others...) {
-			keys = others
+// labelKeys returns the settings that vary within an experiment. It omits a strategy's imported
+// modules and directory if all setups that have them agree.
+func labelKeys(group []*Setup) (keys []string) {
+	for _, key := range varyingKeys(group) {
+		set := slices.DeleteFunc(slices.Clone(group), func(s *Setup) bool { return s.values[key] == "" })
+		isCode := key == "strategy.dir" ||
+			strings.HasPrefix(key, "strategy.") && strings.HasPrefix(set[0].values[key], "@")
+		if key == "strategy.command" {
+			key = "strategy.name"
+		}
+		if !slices.Contains(keys, key) && (!isCode || slices.Contains(varyingKeys(set), key)) {
+			keys = append(keys, key)
 		}
 	}
-	return keys
+	return namesFirst(keys)
 }

@@ -1,9 +1,11 @@
 package report
 
 import (
+	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"choir.example/internal/eval"
@@ -14,30 +16,17 @@ import (
 const personalAccuracy = "personal.accuracy"
 
 // finalMetrics returns the metrics of a run's final model by name, or nil if the run diverged. A
-// metric that the model's round lacks has its most recent value.
-func (r *Run) finalMetrics() map[string]float64 {
-	all := map[string]float64{}
-	for _, d := range r.released() {
-		maps.Copy(all, d.Metrics)
-	}
-	return r.withResult(all)
-}
-
-// released returns the details of the rounds that led to the final model.
-func (r *Run) released() []simulate.RoundDetails {
-	details, last := r.Result.Details, r.Result.ReleasedRound
-	for last > 0 && len(details) > 0 && details[len(details)-1].Round > last {
-		details = details[:len(details)-1]
-	}
-	return details
-}
-
-// withResult adds the metrics that were measured at the end of the run. It returns nil if the run
-// diverged.
-func (r *Run) withResult(all map[string]float64) map[string]float64 {
-	f := r.Result
+// metric that the model's round lacks has its most recent value. If average exceeds 1, each metric
+// is the mean of its values in that many last rounds.
+func (r *Run) finalMetrics(average int) map[string]float64 {
+	f, all := r.Result, map[string]float64{}
 	if f.Diverged != "" {
 		return nil
+	}
+	for _, d := range f.Details {
+		if f.ReleasedRound == 0 || d.Round <= f.ReleasedRound {
+			maps.Copy(all, d.Metrics)
+		}
 	}
 	if f.Details == nil {
 		maps.Copy(all, f.Metrics) // older versions recorded only these
@@ -54,7 +43,38 @@ func (r *Run) withResult(all map[string]float64) map[string]float64 {
 		}
 	}
 	delete(all, "log_loss") // the same as loss
+	for name := range all {
+		rounds, values := r.series(name)
+		if from, _ := slices.BinarySearch(rounds, f.Rounds-average+1); average > 1 && from < len(rounds) {
+			all[name], _ = eval.MeanStdDev(values[from:])
+		}
+	}
+	for key, round := range f.RoundsTo {
+		level, _ := strconv.ParseFloat(key, 64) // the run formatted it
+		all[fmt.Sprint(roundsTo, level)] = float64(round)
+	}
+	all["rounds"], all["seconds"] = float64(f.Rounds), f.Seconds
+	all["sent_bytes"], all["received_bytes"] = float64(f.BytesUp), float64(f.BytesDown)
+	all["saturated"], all["skipped_rounds"] = float64(f.Saturated), float64(len(f.Skipped))
 	return all
+}
+
+// roundsTo, followed by an accuracy, names the first round that reached it.
+const roundsTo = "rounds_to."
+
+// totalNames are the final metrics that describe the run instead of its model.
+var totalNames = []string{"rounds", "seconds", "sent_bytes", "received_bytes", "saturated",
+	"skipped_rounds"}
+
+// maxShown limits the metrics that get a figure or a column by default.
+const maxShown = 24
+
+// limited keeps at most maxShown names. It drops the items of lists, such as server.w.7, first.
+func limited(names []string) []string {
+	kept := slices.SortedStableFunc(slices.Values(names), func(a, b string) int {
+		return strings.Count(a, ".") - strings.Count(b, ".")
+	})[:min(len(names), maxShown)]
+	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(kept, name) })
 }
 
 // measuredNames are the names of the metrics in simulate.Measured.
@@ -93,32 +113,19 @@ func (r *Run) series(name string) (rounds []int, values []float64) {
 	return rounds, values
 }
 
-// averaged returns a final metric, or its mean over the last rounds if evaluation.average is set.
-func (r *Run) averaged(name string) (value float64, ok bool) {
-	latest := map[string]float64{}
-	for _, d := range slices.Backward(r.released()) {
-		if v, ok := d.Metrics[name]; ok {
-			latest[name] = v
-			break
-		}
-	}
-	value, ok = r.withResult(latest)[name]
-	if n := r.Experiment.Evaluation.Average; ok && n > 1 {
-		rounds, values := r.series(name)
-		if from, _ := slices.BinarySearch(rounds, r.Result.Rounds-n+1); from < len(rounds) {
-			value, _ = eval.MeanStdDev(values[from:])
-		}
-	}
-	return value, ok
-}
-
-// metricNames returns the names of all final metrics. The main ones come first.
+// metricNames returns the names of the final metrics, except totals. The main ones come first.
 func (r *Report) metricNames() (names []string) {
 	all := map[string]float64{}
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
-			maps.Copy(all, run.finalMetrics())
+			maps.Copy(all, s.final[run.Result])
+			for _, level := range run.Experiment.Evaluation.RoundsTo {
+				all[fmt.Sprint(roundsTo, level)] = 0
+			}
 		}
+	}
+	for _, name := range totalNames {
+		delete(all, name)
 	}
 	for _, name := range append([]string{personalAccuracy}, measuredNames...) {
 		if _, ok := all[name]; ok {
@@ -126,7 +133,8 @@ func (r *Report) metricNames() (names []string) {
 			delete(all, name)
 		}
 	}
-	return append(names, slices.Sorted(maps.Keys(all))...)
+	return append(names, slices.SortedStableFunc(slices.Values(slices.Sorted(maps.Keys(all))),
+		compareNatural)...)
 }
 
 // Others returns the sorted keys of the runs' additional metrics. These come from the task, the
@@ -178,12 +186,24 @@ func (r *Run) onlyLoss() bool {
 // seed. The name must be one that Report.Others returns. All fields are NaN if the runs do not have
 // the metric.
 func (s *Setup) Other(name string) Spread {
-	return s.spreadOf(func(r *Run) (float64, bool) { return r.averaged(name) })
+	return s.spreadOf(func(r *Run) (float64, bool) {
+		v, ok := s.final[r.Result][name]
+		return v, ok
+	})
 }
 
-// usedAccuracy returns the accuracy of the models that the nodes use, which may be personal.
-func (s *Setup) usedAccuracy() Spread {
-	if own := s.Other(personalAccuracy); !math.IsNaN(own.Mean) {
+// sameHoldout reports whether all setups measure their own models on the same kind of examples.
+func (r *Report) sameHoldout() bool {
+	return !r.anyRun(func(run *Run) bool {
+		return run.Experiment.Evaluation.Personal.Holdout !=
+			r.Setups[0].Runs[0].Experiment.Evaluation.Personal.Holdout
+	})
+}
+
+// rankedAccuracy returns a setup's personal accuracy if that is comparable with the other setups,
+// and otherwise its test accuracy.
+func (r *Report) rankedAccuracy(s *Setup) Spread {
+	if own := s.Other(personalAccuracy); !math.IsNaN(own.Mean) && r.sameHoldout() {
 		return own
 	}
 	return s.Accuracy()
@@ -202,11 +222,17 @@ func (r *Report) PersonalNote() string {
 	if r.anyRun(func(run *Run) bool { return run.Result.Figures != nil && run.classifies() }) {
 		note += "; accuracy is that of the federated model without personal layers or fine-tuning"
 	}
+	if !r.sameHoldout() {
+		note += ". The setups hold out different examples, so compare them by accuracy only"
+	}
 	return note + "."
 }
 
-// metricTitle turns a metric key into a display name.
+// metricTitle turns a metric key into a display name. Names that a script chose keep their form.
 func metricTitle(name string) string {
+	if strings.Contains(name, ".") && !strings.HasPrefix(name, "personal.") {
+		return name
+	}
 	return strings.NewReplacer("_", " ", "personal.", "personal ").Replace(name)
 }
 

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"bytes"
 	_ "embed"
 	"encoding/csv"
 	"fmt"
@@ -24,7 +23,7 @@ var pageText string
 // page is the template of the report, a self-contained HTML page without scripts.
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"metric":  func(s Spread) string { return nonBreaking(formatSpread(s, format.Metric)) },
-	"used":    (*Setup).usedAccuracy,
+	"used":    (*Report).rankedAccuracy,
 	"titled":  metricTitle,
 	"bytes":   func(s Spread) string { return formatBytes(s.Mean) },
 	"seconds": func(s *Setup) string { return fmt.Sprintf("%.1f", s.seconds()) },
@@ -84,13 +83,14 @@ func (s *Setup) Nodes() int {
 
 // Best returns the setup with the highest accuracy, if all setups belong to one experiment. It
 // returns nil if there are several experiments, or if no run has a final accuracy. A setup with
-// personal models competes with their accuracy.
+// personal models competes with their accuracy, unless the setups hold out different examples.
 func (r *Report) Best() (best *Setup) {
 	if len(r.groups()) != 1 || !r.Classifies() {
 		return nil
 	}
 	for _, s := range r.Setups {
-		if a := s.usedAccuracy().Mean; !math.IsNaN(a) && (best == nil || a > best.usedAccuracy().Mean) {
+		a := r.rankedAccuracy(s).Mean
+		if !math.IsNaN(a) && (best == nil || a > r.rankedAccuracy(best).Mean) {
 			best = s
 		}
 	}
@@ -165,7 +165,7 @@ func (r *Report) WritePage(w io.Writer) error {
 	}
 	others := slices.DeleteFunc(r.Others(), func(name string) bool { return name == personalAccuracy })
 	err := page.Execute(w, map[string]any{"R": r, "Figures": figures, "Runs": runs,
-		"Others": others, "Personal": r.PersonalNote(),
+		"Others": limited(others), "SameHoldout": r.sameHoldout(), "Personal": r.PersonalNote(),
 		"Style": template.CSS(plot.PageStyle + plot.Style), "Partitions": partitions})
 	if err != nil {
 		return fmt.Errorf("write report: %w", err)
@@ -184,7 +184,7 @@ func (r *Report) WriteCSV(w io.Writer) error {
 		metrics))
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
-			rows = append(rows, run.row(s, keys, metrics))
+			rows = append(rows, run.row(s, r.values(s, keys), metrics))
 		}
 	}
 	if err := csv.NewWriter(w).WriteAll(rows); err != nil {
@@ -196,37 +196,37 @@ func (r *Report) WriteCSV(w io.Writer) error {
 // WriteRounds writes one CSV line for each run and round. The setup, the seed and the settings that
 // vary precede the columns of simulate.WriteCSV.
 func (r *Report) WriteRounds(w io.Writer) error {
-	keys := varyingKeys(r.Setups)
+	keys, classifies := varyingKeys(r.Setups), r.Classifies()
 	rows := [][]string{append([]string{"setup", "seed"}, keys...)}
 	var points []simulate.Point
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
-			row := []string{s.Label, strconv.FormatUint(run.Result.Seed, 10)}
-			for _, k := range keys {
-				row = append(row, s.values[k])
+			row := append([]string{s.Label, fmt.Sprint(run.Result.Seed)}, r.values(s, keys)...)
+			for _, p := range run.Points {
+				if !classifies || !run.classifies() {
+					p.Accuracy = math.NaN()
+				}
+				rows, points = append(rows, row), append(points, p)
 			}
-			rows = append(rows, slices.Repeat([][]string{row}, len(run.Points))...)
-			points = append(points, run.Points...)
 		}
 	}
-	var b bytes.Buffer
-	if err := simulate.WriteCSV(&b, points); err != nil {
-		return err
-	}
-	rounds, err := csv.NewReader(&b).ReadAll()
-	for i, cells := range rounds {
+	for i, cells := range simulate.CSVRows(points) {
 		rows[i] = inert(slices.Concat(rows[i], cells))
 	}
-	if err == nil {
-		err = csv.NewWriter(w).WriteAll(rows)
-	}
-	if err != nil {
+	if err := csv.NewWriter(w).WriteAll(rows); err != nil {
 		return fmt.Errorf("write rounds: %w", err)
 	}
 	return nil
 }
 
-func (r *Run) row(s *Setup, keys, metrics []string) []string {
+func (r *Report) values(s *Setup, keys []string) (cells []string) {
+	for _, key := range keys {
+		cells = append(cells, r.value(s, key))
+	}
+	return cells
+}
+
+func (r *Run) row(s *Setup, settings, metrics []string) []string {
 	var sent, received int64
 	for _, p := range r.Points {
 		sent, received = sent+p.Sent, received+p.Received
@@ -250,12 +250,10 @@ func (r *Run) row(s *Setup, keys, metrics []string) []string {
 		number(f.Seconds), accuracy, loss,
 		strconv.FormatInt(sent, 10), strconv.FormatInt(received, 10), f.ModelDigest, f.Diverged, auc,
 	}
-	for _, k := range keys {
-		row = append(row, s.values[k])
-	}
+	row = append(row, settings...)
 	row = append(row, strconv.FormatInt(f.Saturated, 10), strconv.Itoa(len(f.Skipped)),
 		strings.Join(r.warnings(map[string][]int{}), " | "))
-	final := r.finalMetrics()
+	final := r.finalMetrics(1)
 	for _, name := range metrics {
 		cell := ""
 		if v, ok := final[name]; ok {

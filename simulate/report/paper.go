@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/filedigest"
 	"choir.example/internal/eval"
 	"choir.example/internal/usererr"
 )
@@ -25,15 +27,16 @@ type paperTable struct {
 // did not diverge. The metrics are named as in WriteCSV. By default, the table has the task's main
 // metrics and all custom ones.
 func (r *Report) Tables(metrics ...string) (markdown, latex string, err error) {
-	known := r.metricNames()
+	known := append(r.metricNames(), totalNames...)
 	for _, name := range metrics {
 		if !slices.Contains(known, name) {
 			return "", "", usererr.WithHint(fmt.Errorf("no run has the final metric %.50q", name),
-				"available metrics: "+cmp.Or(strings.Join(known, ", "), "none"))
+				"available metrics: "+strings.Join(limited(known), ", "))
 		}
 	}
 	if len(metrics) == 0 {
-		metrics = slices.DeleteFunc(known, func(name string) bool { return !r.isMain(name) })
+		metrics = limited(slices.DeleteFunc(r.metricNames(),
+			func(name string) bool { return !r.isMain(name) }))
 	}
 	t := r.paperTable(metrics)
 	return t.markdown(), t.latex(), nil
@@ -57,7 +60,7 @@ func (r *Report) isMain(name string) bool {
 func (r *Report) paperTable(metrics []string) *paperTable {
 	var keys []string
 	for _, group := range r.groups() {
-		keys = append(keys, tableKeys(group)...)
+		keys = append(keys, labelKeys(group)...)
 	}
 	slices.Sort(keys)
 	keys = namesFirst(slices.Compact(keys))
@@ -68,12 +71,7 @@ func (r *Report) paperTable(metrics []string) *paperTable {
 	for _, name := range metrics {
 		head = append(head, metricTitle(name))
 	}
-	t := &paperTable{rows: [][]string{head}, labels: len(keys),
-		caption: "Mean and sample standard deviation over seeds, excluding runs that diverged."}
-	if n := r.Averages(); n != "" {
-		t.caption += " With evaluation.average, each run counts as the mean of its last " + n + " rounds."
-	}
-	t.caption = strings.TrimSpace(t.caption + " " + r.PersonalNote())
+	t := &paperTable{rows: [][]string{head}, labels: len(keys), caption: r.caption()}
 	for _, s := range r.Setups {
 		var row []string
 		for _, key := range keys {
@@ -81,11 +79,48 @@ func (r *Report) paperTable(metrics []string) *paperTable {
 			if !appliesUnset(key, keys) {
 				unset = "–"
 			}
-			row = append(row, cmp.Or(s.shown(key), unset))
+			row = append(row, cmp.Or(r.shown(s, key), unset))
 		}
 		t.rows = append(t.rows, append(row, s.paperCells(metrics)...))
 	}
 	return t
+}
+
+// caption explains the table's cells, and whatever makes its runs hard to compare.
+func (r *Report) caption() string {
+	notes := []string{"Mean and sample standard deviation over seeds, excluding runs that diverged.",
+		r.PersonalNote()}
+	if n := r.Averages(); n != "" {
+		notes = append(notes, "With evaluation.average, each run counts as the mean of the values "+
+			"measured in its last "+n+" rounds.")
+	}
+	var rounds []int
+	var changes []string
+	digests := map[[2]string]string{}
+	for _, s := range r.Setups {
+		for _, run := range s.Runs {
+			f := run.Result
+			if f.Ended() {
+				rounds = append(rounds, f.Rounds)
+			}
+			if f.CodeChanged {
+				changes = append(changes, fmt.Sprintf("The code changed during %s, seed %d.", s.Label, f.Seed))
+			}
+			for key, path := range filedigest.Paths(&run.Experiment, f.Inputs) {
+				if other, ok := digests[[2]string{key, path}]; ok && other != f.Inputs[key] {
+					changes = append(changes,
+						"Rows use different versions of "+filepath.Base(cmp.Or(path, key))+".")
+				}
+				digests[[2]string{key, path}] = f.Inputs[key]
+			}
+		}
+	}
+	if rounds != nil && slices.Min(rounds) < slices.Max(rounds) {
+		notes = append(notes, fmt.Sprintf("Runs differ in length, from %d to %d rounds.",
+			slices.Min(rounds), slices.Max(rounds)))
+	}
+	slices.Sort(changes)
+	return oneLine(strings.Join(append(notes, slices.Compact(changes)...), " "))
 }
 
 // paperCells returns the number of seeds, followed by a cell for each metric.
@@ -98,7 +133,7 @@ func (s *Setup) paperCells(metrics []string) []string {
 	for _, name := range metrics {
 		var values []float64
 		for _, run := range runs {
-			if v, ok := run.averaged(name); ok {
+			if v, ok := s.final[run.Result][name]; ok {
 				values = append(values, v)
 			}
 		}
@@ -130,7 +165,8 @@ func meanAndDeviation(values []float64) string {
 	if n == 1 {
 		return fmt.Sprintf(verb, mean)
 	}
-	return fmt.Sprintf(verb+" ± "+verb, mean, deviation*math.Sqrt(n/(n-1)))
+	return strings.ReplaceAll(fmt.Sprintf(verb+" ± "+verb, mean, deviation*math.Sqrt(n/(n-1))),
+		"0.00e+00", "0")
 }
 
 // markdownSpecial matches the characters to escape. An underscore within a word is not markup.
@@ -147,7 +183,7 @@ func (t *paperTable) markdown() string {
 			fmt.Fprint(&b, strings.Repeat("|---", t.labels), strings.Repeat("|--:", len(row)-t.labels), "|\n")
 		}
 	}
-	return b.String() + "\n" + t.caption + "\n"
+	return b.String() + "\n" + markdownSpecial.ReplaceAllString(t.caption, `\$0`) + "\n"
 }
 
 var (

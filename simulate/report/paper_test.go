@@ -2,6 +2,7 @@ package report
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +23,7 @@ func checkContains(t *testing.T, text string, parts ...string) {
 func compared() *Report {
 	avg, per, mine := two(.1, 1), two(.1, 1), two(.1, 1)
 	avg.Strategy.Name, per.Strategy.Name, mine.Strategy.Name = "fedavg", "fedper", "external"
-	mine.Strategy.Command, mine.Strategy.Dir = []string{"/bin/python3", "/a/my_r&d.py"}, "/a"
+	mine.Strategy.Command, mine.Strategy.Dir = []string{"/bin/python3", "my_r&d.py"}, "/a"
 	runs := []Run{run(avg, 0, .5), run(avg, 1, .6), run(avg, 2, .7), run(avg, 3, .1),
 		run(per, 0, .2), run(mine, 0, .1, .8), run(mine, 1, .1, .8)}
 	runs[3].Result.Diverged = "round 2: diverged"
@@ -56,16 +57,78 @@ func TestTablesForAPaper(t *testing.T) {
 	}
 }
 
-func TestTableShowsADigestOnlyAsTheOnlyDifference(t *testing.T) {
-	for epochs, want := range map[int]bool{1: true, 2: false} {
-		a, b := run(two(.1, 1), 0, .5), run(two(.1, epochs), 0, .5)
-		a.Result.Inputs = map[string]string{"data.path": "aaaaaaaaaa"}
-		b.Result.Inputs = map[string]string{"data.path": "bbbbbbbbbb"}
-		markdown, _, _ := New([]Run{a, b}).Tables()
-		if strings.Contains(markdown, "@aaaaaaaa") != want {
-			t.Errorf("%d epochs:\n%s", epochs, markdown)
-		}
+// outputs returns the Markdown table, the CSV files and the page as one text.
+func outputs(t *testing.T, runs ...Run) string {
+	t.Helper()
+	var b strings.Builder
+	r := New(runs)
+	markdown, _, err := r.Tables()
+	if err := errors.Join(err, r.WriteCSV(&b), r.WriteRounds(&b), r.WritePage(&b)); err != nil {
+		t.Fatal(err)
 	}
+	return markdown + b.String()
+}
+
+func TestTableShowsDifferentCodeAndData(t *testing.T) {
+	var runs []Run
+	for i, digest := range []string{"a", "b"} {
+		r := run(two(.1, i+1), 0, .5)
+		r.Experiment.Strategy.Name, r.Experiment.Data.Path = "external", "/d/x.npz"
+		r.Experiment.Strategy.Command = []string{"python3", "/d/n.py"}
+		r.Result.Inputs = map[string]string{"strategy.command.1": digest, "data.path": digest}
+		r.Result.CodeChanged = i == 1
+		runs = append(runs, r)
+	}
+	checkContains(t, outputs(t, runs...), "| n.py@a | x.npz@a | 1 |", "versions of n.py.",
+		"versions of x.npz.", "changed during two strategy=n.py@b path=x.npz@b epochs=2, seed 0.")
+	runs[1].Experiment.Strategy.Command[0] = "pypy"
+	checkContains(t, outputs(t, runs...), "| pypy n.py@b |")
+}
+
+func TestZeroIsShownUnlessItSelectsADefault(t *testing.T) {
+	x := two(.1, 2)
+	x.Fleet.Dropout = .9
+	checkContains(t, outputs(t, run(x, 0, .5), run(two(.1, 0), 0, .5)), "--:|\n| 0 | default | 1 |",
+		"two dropout=0 epochs=default,0,0,,1,", "digest0,,,0,,")
+}
+
+func TestRunsOfDifferentLength(t *testing.T) {
+	x := two(.1, 1)
+	x.Evaluation.Average, x.Evaluation.RoundsTo = 5, []float64{.8, .99}
+	a, b := run(x, 0, .8), run(x, 1, .1, .2)
+	a.Result.RoundsTo = map[string]int{"0.80": 1}
+	checkContains(t, outputs(t, a, b), "1–2 seeds", "from 1 to 2 rounds", "measured in its last 5",
+		",rounds_to.0.8,rounds_to.0.99\n", "| 1.0000 (n=1) | – |")
+}
+
+func TestHeldOutAccuracyDoesNotCompeteWithTestAccuracy(t *testing.T) {
+	a, b := run(two(.1, 1), 0, .5), run(two(.1, 2), 0, .4)
+	b.Experiment.Evaluation.Personal.Holdout = .2
+	b.Result.Personal = &simulate.Personal{Own: simulate.Spread{Mean: .9}}
+	r := New([]Run{a, b})
+	if cell := r.Crosses()[0].Cells[1][1]; r.Best() != r.Setups[0] || cell.Mean != .4 {
+		t.Errorf("the best setup is %s, and the heat map has %+v", r.Best().Label, cell)
+	}
+}
+
+func TestRegressionRoundsHaveNoAccuracy(t *testing.T) {
+	r := run(two(.1, 1), 0, .25)
+	r.Result.Figures = map[string]float64{"rmse": 2}
+	checkContains(t, outputs(t, r), "\ntwo,0,1,,0.75,")
+}
+
+func TestLongListsOfMetricsAreCompleteOnlyInCSV(t *testing.T) {
+	r, metrics := run(two(.1, 1), 0, .5), map[string]float64{"server.max_w": 1}
+	for i := range 1000 {
+		metrics[fmt.Sprint("server.a.", i)] = 1
+	}
+	r.Result.Details = []simulate.RoundDetails{{Round: 1, Metrics: metrics}}
+	text := outputs(t, r)
+	checkContains(t, text, ",server.a.999,", "| server.max_w |", "24 of the 1003 metrics")
+	if n := strings.Count(text, "server.a.999"); n != 1 {
+		t.Errorf("the last item appears %d times", n)
+	}
+	checkContains(t, meanAndDeviation([]float64{1e-8, 1e-8})+"|", "1.00e-08 ± 0|")
 }
 
 func TestMetricsAndWarningsReachPageAndCSV(t *testing.T) {
@@ -76,7 +139,7 @@ func TestMetricsAndWarningsReachPageAndCSV(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkContains(t, page.String(), "<th>personal accuracy</th>", "<th>server.gap</th>",
-		"two: personal accuracy", "two: server.gap", "=odd (seed 0) (round 2)",
+		"two: server.gap", "=odd (seed 0) (round 2)",
 		"best setup: two strategy=fedper")
 	for _, table := range []string{results.String(), rounds.String()} {
 		checkContains(t, table, ",warnings,personal.accuracy,server.gap\n", ",0.9,\n", ",'=odd,,-1e-08\n")

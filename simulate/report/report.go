@@ -48,6 +48,7 @@ type Setup struct {
 	Label  string // name that distinguishes the setup from the others
 	Runs   []Run  // sorted by seed
 	values map[string]string
+	final  map[*simulate.Result]map[string]float64 // each run's metrics for tables
 }
 
 // New builds a report. It orders the runs by experiment, then by changed settings, then by seed.
@@ -69,6 +70,14 @@ func New(runs []Run) *Report {
 	for _, s := range r.Setups {
 		s.Runs = slices.CompactFunc(s.Runs,
 			func(a, b Run) bool { return r.isDuplicate(s.Label, a.Result, b.Result) })
+		s.final = map[*simulate.Result]map[string]float64{}
+		for _, run := range s.Runs {
+			s.final[run.Result] = run.finalMetrics(run.Experiment.Evaluation.Average)
+		}
+	}
+	if n := len(r.metricNames()); n > maxShown {
+		r.warnings = append(r.warnings, fmt.Sprintf("figures and tables show at most %d of the %d "+
+			"metrics; the CSV files have all, and simulate report --metrics selects columns", maxShown, n))
 	}
 	r.warnOfRuns()
 	r.warnOfInputs()
@@ -156,8 +165,8 @@ func (r *Report) labelSetups() {
 			label := s.Name()
 			for i, short := range shortenKeys(varying) {
 				key := varying[i]
-				if s.values[key] != "" || appliesUnset(key, varying) {
-					label += " " + short + "=" + cmp.Or(s.shown(key), "default")
+				if v := r.shown(s, key); v != "" || appliesUnset(key, varying) {
+					label += " " + short + "=" + cmp.Or(v, "default")
 				}
 			}
 			s.Label = label
@@ -388,14 +397,7 @@ func (r *Report) Averages() string {
 // Backdoor returns the attack success rate: the fraction of examples with the backdoor trigger that
 // the final model assigns to the attackers' target class. It is NaN if the experiment has no
 // backdoor attack.
-func (s *Setup) Backdoor() Spread {
-	return s.spreadOf(func(r *Run) (float64, bool) {
-		if r.Result.Final.Backdoor == nil || r.Result.Diverged != "" {
-			return 0, false
-		}
-		return r.averaged("backdoor")
-	})
-}
+func (s *Setup) Backdoor() Spread { return s.Other("backdoor") }
 
 // Backdoors reports whether any setup has a backdoor attack.
 func (r *Report) Backdoors() bool {

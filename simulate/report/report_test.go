@@ -63,7 +63,7 @@ func TestSeedsAreOneSetup(t *testing.T) {
 		a.Most != .6 || s.Seeds() != "0, 1" {
 		t.Errorf("accuracy %+v, seeds %s", a, s.Seeds())
 	}
-	l := s.curve("accuracy")
+	l, _ := s.curve("accuracy")
 	want := plot.Line{X: []float64{1, 2}, Y: []float64{.3, .55}, Low: []float64{.2, .5},
 		High: []float64{.4, .6}}
 	for i := range want.X {
@@ -96,7 +96,7 @@ func TestLastRoundsAreAveraged(t *testing.T) {
 		if err := New([]Run{run(x, 0, .9, .5, .7)}).WritePage(&page); err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Contains(page.String(), "or averaged over the last 2 rounds"); got != want {
+		if got := strings.Contains(page.String(), "evaluations in the last 2 rounds"); got != want {
 			t.Errorf("average %d: the page says so: %v", average, got)
 		}
 	}

@@ -14,7 +14,11 @@ type ExactMetrics struct {
 	Examples int                `json:"examples"`
 	Metrics  map[string]float64 `json:"metrics,omitempty"`
 	Dropped  []string           `json:"dropped,omitempty"` // names of the invalid metrics
+	Warnings []string           `json:"warnings,omitempty"`
 }
+
+// maxWarnings limits the trainer's warnings in a reply, and in a round's training or evaluation.
+const maxWarnings = 8
 
 // Evaluates reports whether the trainer has announced an evaluator in its handshake.
 func (p *Program) Evaluates() bool { return p.evaluates.Load() }
@@ -31,6 +35,10 @@ func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetr
 	unsent, _ := r.Dropped.([]any)
 	for _, name := range unsent {
 		s.Exact.Dropped = append(s.Exact.Dropped, fmt.Sprint(name))
+	}
+	warnings, _ := r.Warnings.([]any)
+	for _, text := range warnings[:min(len(warnings), maxWarnings)] {
+		s.Exact.Warnings = append(s.Exact.Warnings, fmt.Sprintf("trainer: %.200s", fmt.Sprint(text)))
 	}
 	for _, m := range list {
 		s.Exact.Metrics[m.Name], _ = numbers[m.Name[len(prefix):]].(float64)
@@ -50,15 +58,23 @@ func (p *Program) Metrics() string { return p.accepted.String() }
 // limits. It returns "" if none were dropped.
 func (p *Program) Dropped() string { return droppedWarning(p.dropped.String()) }
 
-// DroppedFrom is like Program.Dropped, but covers only the given reports.
-func DroppedFrom(reports []ExactMetrics) string {
+// WarningsOf returns the distinct warnings in the reports, including one about dropped metrics.
+func WarningsOf(reports []ExactMetrics) (texts []string) {
 	var names nameSet
 	for _, r := range reports {
+		texts = append(texts, r.Warnings...)
 		for _, name := range r.Dropped {
 			names.add(fmt.Sprintf("%.50q", name))
 		}
 	}
-	return droppedWarning(names.String())
+	slices.Sort(texts)
+	if texts = slices.Compact(texts); len(texts) > maxWarnings {
+		texts = append(texts[:maxWarnings], "the trainer's log has more warnings")
+	}
+	if dropped := droppedWarning(names.String()); dropped != "" {
+		texts = append(texts, dropped)
+	}
+	return texts
 }
 
 func droppedWarning(names string) string {

@@ -85,6 +85,8 @@ type reply struct {
 	Metrics any `json:"metrics"`
 	// Dropped lists the names of the metrics that the trainer could not send.
 	Dropped any `json:"dropped"`
+	// Warnings lists texts for an experiment's report. Nodes never send them to a coordinator.
+	Warnings any `json:"warnings"`
 
 	Bytes int `json:"bytes"`
 	body  []byte

@@ -133,7 +133,7 @@ func (cfg *RunConfig) snapshotToExtend(d *runDir) (*simulate.Snapshot, error) {
 		return nil, checkExtensible(&earlier, done)
 	case done.Rounds >= Rounds(&cfg.Experiment):
 		return nil, fmt.Errorf("the run has already finished round %d", done.Rounds)
-	case sim.Start == nil && (done.Rounds > 1 || earlier.Evaluation.Every <= 1):
+	case sim.Start == nil && done.Rounds > 1:
 		return nil, errors.New("the run kept no snapshot, as with --drop-snapshots or an older choir")
 	}
 	return sim.Start, simulate.Check(cfg.Experiment, sim)

@@ -77,7 +77,8 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 	if err := printSetups(t.Out, r, r.Doubts()); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(t.Out, "report: %s\n", files.Page)
+	_, err = fmt.Fprintf(t.Out, "tables: %s, %s\nreport: %s\n", files.Markdown, files.LaTeX,
+		files.Page)
 	return err
 }
 
@@ -155,9 +156,8 @@ func printSetups(w io.Writer, r *report.Report, warnings []string) error {
 		fmt.Fprintln(w, note)
 	}
 	if n := r.Averages(); n != "" {
-		fmt.Fprintf(w, "For setups with evaluation.average, accuracy is the mean of the last %s "+
-			"rounds.\n",
-			n)
+		fmt.Fprintf(w, "For setups with evaluation.average, accuracy is the mean of the evaluations "+
+			"in the last %s rounds.\n", n)
 	}
 	if published := r.Published(); len(published) > 0 {
 		fmt.Fprintln(w)
