@@ -20,10 +20,11 @@ import (
 type externalStrategy struct {
 	fedavg.FedAvg // declares the shape of the updates; its Server is never called
 
-	trial   *trial
-	program trainer.Strategy
-	trained []model.Range // the parameters that nodes train, and that the program sees
-	vector  []float32     // buffer for those parameters
+	trial    *trial
+	program  trainer.Strategy
+	trained  []model.Range // the parameters that nodes train, and that the program sees
+	vector   []float32     // buffer for those parameters
+	hasModel bool          // whether the program computed the current model, and so needs no copy
 }
 
 func newExternalStrategy(t *trial) *externalStrategy {
@@ -105,7 +106,12 @@ func (s *externalStrategy) selectNodes(ctx context.Context, round int, params []
 	t := s.trial
 	available, sampled, goal := t.sampler.drawNext()
 	from := trainer.Candidates{Available: t.indices(available), Sampled: t.indices(sampled)}
-	selected, err := s.program.Select(ctx, uint64(round), t.seed(round), s.gather(params), from)
+	var vector []float32
+	if !s.hasModel {
+		vector = s.gather(params)
+	}
+	s.hasModel = false
+	selected, err := s.program.Select(ctx, uint64(round), t.seed(round), vector, from)
 	if err != nil {
 		return err
 	}
@@ -148,10 +154,10 @@ func (s *externalStrategy) aggregates(m *mathRound) bool {
 	return s != nil && !s.trial.algorithm.Counts(uint64(m.number))
 }
 
-// replacesSum reports whether a round needs no sum of its updates. The adaptive codec needs one
-// even if the program aggregates. s may be nil.
+// replacesSum reports whether a round needs no sum of its updates. The adaptive codec and
+// attacks need one even if the program aggregates. s may be nil.
 func (s *externalStrategy) replacesSum(m *mathRound) bool {
-	return s.aggregates(m) && !s.trial.algorithm.Adaptive
+	return s.aggregates(m) && !s.trial.algorithm.Adaptive && !m.needsAllUpdates
 }
 
 // add stores a node's update for the program. Workers call it concurrently. s may be nil.
@@ -175,6 +181,7 @@ func (s *externalStrategy) aggregate(ctx context.Context, m *mathRound) ([]float
 	if err := s.program.Aggregate(ctx, s.vector); err != nil {
 		return nil, err
 	}
+	s.hasModel = true
 	return s.merged(m.global), nil
 }
 

@@ -102,7 +102,8 @@ choir.serve_strategy(aggregate, select=select, start=start)`), RunConfig{})
 			t.Errorf("round %d has %d updates, want %d", m.Round, m.Counted, 2*i)
 		}
 	}
-	if want := []SkippedRound{{1, "the strategy selected no clients"}}; !reflect.DeepEqual(r.Skipped, want) {
+	want := []SkippedRound{{1, "the strategy selected no clients"}}
+	if !reflect.DeepEqual(r.Skipped, want) {
 		t.Errorf("skipped %v, want %v", r.Skipped, want)
 	}
 }
@@ -141,6 +142,23 @@ choir.serve({"a": [0, 0], "bn.running_mean": [0], "bn.running_var": [1]})`)
 		if r := resultOf(t, x, RunConfig{}); r.Final.Loss != 41 || r.Saturated != 0 {
 			t.Errorf("the variance is %v after %d clamps, want 1 + 4 × 10", r.Final.Loss, r.Saturated)
 		}
+	}
+}
+
+func TestPythonStrategyCanKeepUpdates(t *testing.T) {
+	tier.Python.Require(t)
+	r := resultOf(t, withPythonStrategy(t, small(), `
+import copy
+kept = []
+def aggregate(model, updates, server):
+    kept.extend((model, u.model, u if i % 2 else copy.copy(u)) for i, u in enumerate(updates))
+    if server.round == 5:
+        server.metrics["intact"] = sum(all((start[k] + u.delta[k] == end[k]).all() for k in start)
+                                       for start, end, u in kept)
+    return updates[0].model
+choir.serve_strategy(aggregate)`), RunConfig{})
+	if got := r.Details[len(r.Details)-1].Metrics["server.intact"]; got != 25 {
+		t.Errorf("%v of 25 updates are intact after later rounds", got)
 	}
 }
 

@@ -173,6 +173,9 @@ func (m *mathRound) run(
 			return nil, fmt.Errorf("%s: %w", m.sampled[i].name, err)
 		}
 	}
+	if t.strategy.replacesSum(m) {
+		return t.strategy.aggregate(ctx, m)
+	}
 	for _, s := range sums[1:] {
 		if err := sums[0].Merge(s); err != nil {
 			return nil, err
@@ -260,13 +263,16 @@ type worker struct {
 }
 
 // train takes nodes from the round's shared queue and trains them until the queue is empty. It
-// returns the sum of their updates.
+// returns the sum of their updates, or nil if the round needs none.
 //
 // After a node fails, no worker takes another node. The queue is ordered, so all earlier nodes have
 // already been taken and will finish. The first failure in queue order is therefore the same for
 // any number of workers.
 func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
-	w.sum = fedavg.NewSum(w.trial.algorithm.ShapeIn(uint64(m.number)))
+	w.sum = nil
+	if !w.trial.strategy.replacesSum(m) {
+		w.sum = fedavg.NewSum(w.trial.algorithm.ShapeIn(uint64(m.number)))
+	}
 	for {
 		i := int(m.next.Add(1)) - 1
 		if i >= len(m.sampled) {
@@ -287,7 +293,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		if err == nil && !m.needsAllUpdates {
 			w.trial.sent.Add(int64(u.Bytes()))
 			err = w.trial.strategy.add(m, w, p, u)
-			if err == nil && !w.trial.strategy.replacesSum(m) {
+			if err == nil && w.sum != nil {
 				err = w.sum.AddWithin(u, w.client.Changed())
 			}
 		}

@@ -14,6 +14,7 @@ import sys
 import threading
 import traceback
 import warnings
+import weakref
 from collections.abc import Iterable, Mapping
 from typing import Any, Callable, Optional
 
@@ -51,13 +52,28 @@ class Update:
     """One client's result in a round. A strategy may keep or modify its arrays."""
 
     def __init__(self, client: int, weight: int, metrics: dict[str, float], delta: Arrays, start: Arrays) -> None:
-        self.client, self.weight, self.metrics, self.delta = client, weight, metrics, delta
-        self._start = start
+        self.client, self.weight, self.metrics = client, weight, metrics
+        self._delta, self._start = delta, start
+
+    @functools.cached_property
+    def delta(self) -> Arrays:
+        """The client's change to the model."""
+        self._delta = {name: np.array(values) for name, values in self._delta.items()}
+        return self._delta
 
     @functools.cached_property
     def model(self) -> Arrays:
         """The round's model plus delta."""
-        return {name: np.asarray(values + self.delta[name]) for name, values in self._start.items()}
+        delta = vars(self).get("delta", self._delta)
+        return {name: np.asarray(values + delta[name]) for name, values in self._start.items()}
+
+    def _detach(self) -> None:
+        """Copies the delta out of the shared file, which the next round overwrites."""
+        self._delta = self.delta
+
+    def __getstate__(self) -> dict[str, Any]:  # also used by copy.copy
+        self._detach()
+        return vars(self)
 
 
 Aggregate = Callable[[Arrays, list[Update], Server], Mapping[str, Any]]
@@ -145,6 +161,7 @@ class _Service:
         self._server = Server({}, [])
         self._layout = _Layout([], [])
         self._model = bytearray()
+        self._deltas: Any = []  # the mapped file, with one row per update
         self._warnings: list[str] = []
 
     def handle(self, request: Request, body: bytearray) -> bytes:
@@ -188,13 +205,17 @@ class _Service:
                            for client in chosen]).encode()
 
     def on_aggregate(self, request: Request, _: bytearray) -> bytearray:
-        views, updates = self._layout.views, []
-        with open(request["args"]["deltas"], "rb") as file:
-            for about in request["args"]["updates"]:
-                delta = np.fromfile(file, np.float32, len(self._model) // 4)
-                updates.append(Update(**about, delta=views(delta), start=views(self._model)))
+        about, views = request["args"]["updates"], self._layout.views
+        if len(self._deltas) < len(about):
+            self._deltas = np.memmap(request["args"]["deltas"], np.uint8, "r", shape=(len(about), len(self._model)))
+        updates = [Update(**one, delta=views(row), start=views(self._model)) for one, row in zip(about, self._deltas)]
         updates.sort(key=lambda update: update.client)
-        return self._layout.encode(self._call(self._aggregate, updates))
+        kept = weakref.WeakSet(updates)
+        self._model = self._layout.encode(self._call(self._aggregate, updates))
+        del updates
+        for update in kept:
+            update._detach()
+        return self._model
 
     def on_report(self, *_: object) -> bytes:
         metrics = self._numbers(self._server.metrics)
@@ -213,7 +234,7 @@ class _Service:
 
     def _begin_round(self, request: Request, model: bytearray) -> None:
         seed = request.get("seed", 0)
-        self._model, self._server.round = model, request.get("round", 0)
+        self._model, self._server.round = model or self._model, request.get("round", 0)
         self._server.rng = np.random.default_rng(seed)
         random.seed(seed)
         np.random.seed(seed)

@@ -111,7 +111,8 @@ func (s *Strategy) Save(ctx context.Context) (state []byte, err error) {
 	return state, err
 }
 
-// Select begins a round with the given model, and returns the round's clients.
+// Select begins a round with the given model, and returns the round's clients. If params is nil,
+// the model is the last result of Aggregate.
 func (s *Strategy) Select(
 	ctx context.Context, round, seed uint64, params []float32, from Candidates,
 ) (selected []Selected, err error) {
