@@ -325,34 +325,41 @@ func TestDeviceWaitsForMaskedRoundsAndKeepsItsRecords(t *testing.T) {
 	}
 }
 
-// goroutinesIn counts the goroutines whose stacks mention a name.
-func goroutinesIn(name string) (n int) {
+// withOwner calls f with a profiler label, which all goroutines that f starts inherit. A stack
+// cannot identify a goroutine's owner, because it is empty until the goroutine first runs.
+func withOwner(owner string, f func()) {
+	pprof.Do(context.Background(), pprof.Labels("owner", owner), func(context.Context) { f() })
+}
+
+// hasGoroutine reports whether an owner has a goroutine whose stack mentions a name.
+func hasGoroutine(owner, name string) bool {
 	var stacks strings.Builder
-	_ = pprof.Lookup("goroutine").WriteTo(&stacks, 2) // a Builder does not fail
+	_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // a Builder does not fail
 	for stack := range strings.SplitSeq(stacks.String(), "\n\n") {
-		if strings.Contains(stack, name) {
-			n++
+		if strings.Contains(stack, `"owner":"`+owner+`"`) && strings.Contains(stack, name) {
+			return true
 		}
 	}
-	return n
+	return false
 }
 
 func TestInterruptedWorkLeavesNothingRunning(t *testing.T) {
 	tier.Long.Require(t)
 	s := newFleet(t)
 	n, _ := s.install(3, "")
-	own, connections := goroutinesIn("example/node"), goroutinesIn("http2Client")
 	for i := range 20 {
 		result := make(chan string)
-		go func() { result <- fmt.Sprint(n.Work(60)) }()
+		go withOwner("work", func() { result <- fmt.Sprint(n.Work(60)) })
 		s.await("a connection", tier.Timeout,
-			func(node.Status) bool { return goroutinesIn("http2Client") > connections })
+			func(node.Status) bool { return hasGoroutine("work", "http2Client") })
 		s.says(`"added":1`)(n.AddRows("visits",
 			`{"pages": 1, "user": "me", "mobile": true, "bought": true}`, fmt.Sprint(i)))
-		s.ok([]func() error{n.Pause, n.Pause, n.Pause, n.Erase}[i%4]())
+		// Each Erase replaces the node's instance, which the previous Erase has started.
+		interrupt := []func() error{n.Pause, n.Pause, n.Pause, n.Erase}[i%4]
+		withOwner(fmt.Sprint(i), func() { s.ok(interrupt()) })
 		s.says(`"done":false`)(<-result, n.Resume())
 		s.await("the goroutines to end", tier.Timeout, func(node.Status) bool {
-			return goroutinesIn("example/node") <= own && goroutinesIn("http2Client") <= connections
+			return !hasGoroutine("work", "") && !hasGoroutine(fmt.Sprint(i-4), "")
 		})
 	}
 }
