@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 
 	"choir.example/node/internal/erasure"
@@ -18,6 +19,16 @@ func (n *Node) startRetention(ctx context.Context) (stop func()) {
 		stopErasures()
 		stopExpiry()
 	}
+}
+
+// dropPersonal destroys the personal models and each trainer's task.state, which may hold rows.
+func (n *Node) dropPersonal() (resume func(), err error) {
+	resumeModels, err := n.adapter.Suspend()
+	resumeState, stateErr := n.trainer.StrategyState.DropTaskState()
+	return func() {
+		resumeState()
+		resumeModels()
+	}, errors.Join(err, stateErr)
 }
 
 // ErasureConfig holds the delay and the daily limit for officers' erasure orders.

@@ -255,7 +255,7 @@ func (n *Node) connectAdapter() {
 func (n *Node) openErasure(machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.HeldBytes("") > 0 },
-		DropState: n.trainer.StrategyState.DropAll, DropPersonal: n.adapter.Suspend,
+		DropState: n.trainer.StrategyState.DropAll, DropPersonal: n.dropPersonal,
 		TrainerData: n.trainer.Programs.MayReadOwnData()}
 	n.erasures = &erasure.Queue{Config: n.cfg.Erasures, Rows: n.eraser, Log: n.deps.Log,
 		Confirm: n.orders.Confirm}

@@ -3,6 +3,9 @@ package training
 import (
 	"encoding/binary"
 	"errors"
+	"os"
+	"path/filepath"
+	"strings"
 
 	"choir.example/internal/platform/shred"
 )
@@ -57,7 +60,8 @@ func (c *StrategyState) savePersonal(job string, round uint64, state []byte, era
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	split := len(state) - erasable
-	if err := c.savePart(personalPart, job, round, state[:split]); err != nil || c.stale {
+	err := c.savePart(personalPart, job, round, state[:split])
+	if err != nil || c.stale || c.staleTaskState {
 		return err
 	}
 	return c.savePart(erasablePart, job, round, state[split:])
@@ -83,4 +87,26 @@ func (w *Trainer) DestroyPersonal(job string) (err error) {
 			shred.File(w.StrategyState.file(p.file(job)).Path))
 	}
 	return err
+}
+
+// DropTaskState destroys every job's task.state before rows are hidden. Tasks that start before the
+// call to resume save none.
+func (c *StrategyState) DropTaskState() (resume func(), err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hiding, c.staleTaskState = true, true
+	entries, err := os.ReadDir(c.dir)
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), string(erasablePart)) {
+			err = errors.Join(err, shred.File(filepath.Join(c.dir, e.Name())))
+		}
+	}
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.hiding = false
+	}, err
 }

@@ -7,6 +7,11 @@ import (
 )
 
 func TestErasureEmptiesTaskState(t *testing.T) {
+	checkEmptiesTaskState(t, (*StrategyState).DropAll)
+	checkEmptiesTaskState(t, (*StrategyState).DropTaskState)
+}
+
+func checkEmptiesTaskState(t *testing.T, drop func(*StrategyState) (func(), error)) {
 	c, err := OpenStrategyState(t.TempDir(), fedtest.Box(t, t.TempDir()))
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +33,7 @@ func TestErasureEmptiesTaskState(t *testing.T) {
 	check(2, "Aa")
 	check(3, "Bb")
 
-	resume, err := c.DropAll()
+	resume, err := drop(c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -35,6 +35,8 @@ type StrategyState struct {
 	erasing bool       // true from DropAll until its resume function is called
 	// stale is true if the current task may have read rows that have since been erased.
 	stale bool
+	// hiding and staleTaskState are like erasing and stale, for DropTaskState.
+	hiding, staleTaskState bool
 }
 
 // OpenStrategyState opens the strategy state in a directory. Only one process may have it open.
@@ -138,7 +140,7 @@ func isNoised(state []byte) bool { return bytes.HasPrefix(state, []byte(privateP
 func (c *StrategyState) BeginTask() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stale = c.erasing
+	c.stale, c.staleTaskState = c.erasing, c.hiding
 }
 
 // DropAll destroys the jobs' strategy state before rows are erased. Strategies then start from
