@@ -25,19 +25,19 @@ type StrategySettings struct {
 	Uniform bool `json:"uniform,omitempty" yaml:"uniform"`
 	// μ, at least 0: weight of the proximal term, which keeps nodes close to the global model
 	Mu float64 `json:"mu,omitempty" yaml:"mu" usual:"unset"`
-	// for fedavgm: the server's momentum β, in (0, 1)
-	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"set by the strategy"`
-	// for fedadam and fedyogi: decay of the first moment, in (0, 1)
-	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"set by the strategy"`
-	// for fedadam and fedyogi: decay of the second moment, in (0, 1)
-	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"set by the strategy"`
+	// for fedavgm: the server's momentum β, in [0, 1)
+	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"set by the strategy" zero:"valid"`
+	// for fedadam and fedyogi: decay of the first moment, in [0, 1)
+	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"set by the strategy" zero:"valid"`
+	// for fedadam and fedyogi: decay of the second moment, in [0, 1)
+	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"set by the strategy" zero:"valid"`
 	// for fedadagrad, fedadam and fedyogi: τ, above 0, which is added to the square root of the
 	// second moment
 	Tau float64 `json:"tau,omitempty" yaml:"tau" usual:"set by the strategy"`
 	// for feddyn: weight α of the dynamic regulariser, above 0
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"set by the strategy"`
-	// for q-fedavg: the fairness exponent, above 0; larger values favour nodes with a high loss
-	Q float64 `json:"q,omitempty" yaml:"q"`
+	// for q-fedavg: the fairness exponent, at least 0; larger values favour nodes with a high loss
+	Q float64 `json:"q,omitempty" yaml:"q" zero:"valid"`
 
 	// for fedbuff: number of updates per server step, above 0
 	Buffer int `json:"buffer,omitempty" yaml:"buffer" usual:"set by the strategy"`
@@ -178,7 +178,8 @@ func (s StrategySettings) Strategy() (Strategy, error) {
 func (t paramDefaults) resolve(strategy, parameter string, v reflect.Value) error {
 	defaults, taken := t[parameter]
 	switch {
-	case parameter == "mu" && setting.IsExplicitZero(v.Float()):
+	case parameter == "mu" && setting.IsExplicitZero(v.Float()),
+		(taken && paramsBelowOne[parameter] || parameter == "q") && v.Float() == setting.Negligible:
 		v.SetZero()
 	case v.IsZero() && defaults == required:
 		return setting.At(parameter, fmt.Errorf("%s requires %s, a number above 0", strategy, parameter))
@@ -205,7 +206,7 @@ func checkRange(parameter string, x float64, absent bool) error {
 	case absent || x > 0 && x < 1:
 		return nil
 	case paramsBelowOne[parameter]:
-		return setting.Errorf(parameter, " is %v; expected more than 0 and less than 1", x)
+		return setting.Errorf(parameter, " is %v; expected at least 0 and less than 1", x)
 	case !(x > 0) || math.IsInf(x, 1):
 		return setting.Errorf(parameter, " is %v; expected a finite number above 0", x)
 	}

@@ -12,6 +12,9 @@ type strategyFields StrategySettings
 // MarshalJSON omits parameters that are 0, except for a file's explicit "mu: 0" for fedprox. That
 // strategy rejects an absent mu.
 func (s StrategySettings) MarshalJSON() ([]byte, error) {
+	if s.Name != "q-fedavg" && s.Q == setting.Negligible {
+		s.Q = 0 // every strategy accepts "q: 0"
+	}
 	if s.Name != "fedprox" || !setting.IsExplicitZero(s.Mu) {
 		return json.Marshal(strategyFields(s))
 	}

@@ -14,7 +14,8 @@ func TestDirichletEqual(t *testing.T) {
 	}
 	for _, alpha := range []float64{.001, .01, 1, 10, 1000} {
 		squares, seen := 0.0, map[int32]bool{}
-		for _, part := range divide(t, Settings{Kind: "dirichlet-equal", Nodes: 100, Alpha: alpha}, x, 1) {
+		s := Settings{Kind: "dirichlet-equal", Nodes: 100, Alpha: alpha}
+		for _, part := range divide(t, s, x, 1) {
 			if len(part) != 500 && len(part) != 501 {
 				t.Fatalf("alpha %v: a node has %d examples", alpha, len(part))
 			}

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -48,8 +49,11 @@ func divide(t *testing.T, s Settings, x Examples, seed uint64) [][]int32 {
 // gives the same partition.
 func TestEveryExampleIsDealtOnce(t *testing.T) {
 	tier.Long.Require(t)
-	if kinds := Kinds(); len(kinds) != 11 {
-		t.Fatalf("%d kinds, and this test knows 11", len(kinds))
+	for _, kind := range Kinds() {
+		isKind := func(s Settings) bool { return cmp.Or(s.Kind, "iid") == kind }
+		if !slices.ContainsFunc(everyKind, isKind) {
+			t.Errorf("everyKind lacks %s", kind)
+		}
 	}
 	for _, s := range everyKind {
 		for _, nodes := range []int{1, 7, 24} {
@@ -386,7 +390,8 @@ func TestInvalidPartitionsAreRefused(t *testing.T) {
 		{Settings{Kind: "natural"}, Examples{Labels: plain.Labels, Classes: 1, Columns: x.Columns},
 			"owners; use kind: column, and set partition.column to one of all, region"},
 		{Settings{Kind: "iid", Alpha: 1}, x,
-			"alpha does not apply to kind iid, only to dirichlet and dirichlet-equal and quantity-dirichlet"},
+			"alpha does not apply to kind iid, only to dirichlet and dirichlet-equal and " +
+				"quantity-dirichlet"},
 		{Settings{Column: "region"}, x, "column does not apply to kind iid, only to column"},
 		{Settings{Nodes: 2}, Examples{Labels: []int32{0, 3, 1}, Classes: 3},
 			"example 1 has label 3; expected 0 to 2"},

@@ -29,16 +29,16 @@ type Settings struct {
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"0.5"`
 	// For the "quantity-lognormal" partition: the standard deviation of the logarithm of a node's
 	// size. The default is 1.
-	Sigma float64 `json:"sigma,omitempty" yaml:"sigma" usual:"1"`
+	Sigma float64 `json:"sigma,omitempty" yaml:"sigma" usual:"1" zero:"valid"`
 	// For the "quantity-power-law" partition: the exponent. The default is 1.
-	Exponent float64 `json:"exponent,omitempty" yaml:"exponent" usual:"1"`
+	Exponent float64 `json:"exponent,omitempty" yaml:"exponent" usual:"1" zero:"valid"`
 	// For the "dirichlet" and "quantity-…" partitions: the minimum number of examples per node. The
 	// default is 10, or a quarter of the mean number per node if that is smaller.
 	Least int `json:"least,omitempty" yaml:"least" usual:"10 or less"`
 	// for the "column" partition: the column's name
 	Column string `json:"column,omitempty" yaml:"column"`
 	// For the "noise" partition: the variance of the noise on the last node. The default is 0.1.
-	Variance float64 `json:"variance,omitempty" yaml:"variance" usual:"0.1"`
+	Variance float64 `json:"variance,omitempty" yaml:"variance" usual:"0.1" zero:"valid"`
 }
 
 // kindInfo describes a kind of partition.

@@ -13,10 +13,10 @@ import (
 // if it really means 0.
 func TestZeroIsRefusedWhereItMeansDefault(t *testing.T) {
 	for key, want := range map[string]string{
-		"local.learning_rate": "0.1", "strategy.beta1": "set by the strategy",
-		"partition.variance": "0.1",
-		"compression.bits":   "24", "evaluation.every": "1",
-		"fleet.liars.scale": "which depends on the attack", "local.optimiser.momentum": "0.9",
+		"local.learning_rate": "0.1", "strategy.tau": "set by the strategy",
+		"partition.variance": "", "strategy.beta1": "",
+		"compression.bits": "24", "evaluation.every": "1",
+		"fleet.liars.scale": "which depends on the attack", "local.optimiser.momentum": "",
 		"robust.radius": "the median in each round", "rounds": "20",
 		"fleet.availability.zones": "24", "fleet.least": "1",
 		"partition.nodes": "10, or one node per distinct value",

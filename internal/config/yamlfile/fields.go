@@ -9,6 +9,7 @@ import (
 type Field struct {
 	Key         string
 	ZeroDefault string // the default that is used if the field is 0; empty if 0 is taken literally
+	ZeroValid   bool   // an explicit 0 is stored as setting.Negligible
 	Value       reflect.Value
 }
 
@@ -25,7 +26,8 @@ func Fields(v reflect.Value) (fields []Field) {
 		case key == "" && f.Anonymous:
 			fields = append(fields, Fields(v.Field(i))...)
 		case key != "" && key != "-":
-			fields = append(fields, Field{key, f.Tag.Get("usual"), v.Field(i)})
+			fields = append(fields,
+				Field{key, f.Tag.Get("usual"), f.Tag.Get("zero") == "valid", v.Field(i)})
 		}
 	}
 	return fields

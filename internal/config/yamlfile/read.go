@@ -161,37 +161,33 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 		if err := w.value(joinKeys(key, k.Value), value, f.Value); err != nil {
 			return err
 		}
-		if err := w.checkZero(joinKeys(key, k.Value), value, f.Value, f.ZeroDefault); err != nil {
+		if err := w.checkZero(joinKeys(key, k.Value), value, *f); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkZero rejects an explicit 0 for a setting in which 0 means "use the default". For example, a
-// user who writes "momentum: 0" does not expect to get 0.9. A section whose values are all zero is
-// rejected too. zeroDefault is the setting's default, or empty if 0 really means zero.
-// For setting.NoDefault, the 0 is accepted and marked as explicit.
-func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefault string) error {
-	if zeroDefault == "" || !v.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0 {
-		return nil
+// checkZero handles an explicit 0 for a setting in which 0 means "use the default". For example, a
+// user who writes "momentum: 0" does not expect to get 0.9. The 0 is marked as explicit if the
+// setting supports that, and rejected otherwise. A section whose values are all zero is rejected.
+func (w decoder) checkZero(key string, n *yaml.Node, f Field) error {
+	switch {
+	case !f.Value.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0:
+	case f.ZeroValid:
+		f.Value.SetFloat(setting.Negligible)
+	case f.ZeroDefault == setting.NoDefault:
+		f.Value.SetFloat(setting.ExplicitZero())
+	case f.ZeroDefault != "":
+		return w.fail(n, key, "%s", zeroError(f.ZeroDefault))
 	}
-	if zeroDefault == setting.NoDefault {
-		v.SetFloat(setting.ExplicitZero())
-		return nil
-	}
-	return w.fail(n, key, "%s", zeroError(key, zeroDefault))
+	return nil
 }
 
 // zeroError returns the message that explains why an explicit 0 is rejected.
-func zeroError(key, zeroDefault string) string {
-	advice := "omit the key to use the default, or use a value greater than 0"
-	switch key[strings.LastIndexByte(key, '.')+1:] {
-	case "momentum", "beta1", "beta2", "variance":
-		advice = "for the effect of 0, use 1e-30"
-	}
-	return fmt.Sprintf("0 is not allowed, because it would be replaced by the default, %s; %s",
-		zeroDefault, advice)
+func zeroError(zeroDefault string) string {
+	return fmt.Sprintf("0 is not allowed, because it would be replaced by the default, %s; omit the "+
+		"key to use the default, or use a value greater than 0", zeroDefault)
 }
 
 func (w decoder) stringMap(key string, n *yaml.Node, v reflect.Value) error {

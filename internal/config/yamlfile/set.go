@@ -21,7 +21,8 @@ func Set(from, assignment string, into any) error {
 		return usererr.Usage(fmt.Sprintf("%s %.60q: expected path=value", from, assignment),
 			"for example, local.learning_rate=0.05")
 	}
-	return change{from, path, text}.apply(reflect.ValueOf(into).Elem(), strings.Split(path, "."), "")
+	root := Field{Value: reflect.ValueOf(into).Elem()}
+	return change{from, path, text}.apply(root, strings.Split(path, "."))
 }
 
 // change is a parsed assignment. `from` is the flag that supplied it.
@@ -29,9 +30,9 @@ type change struct{ from, path, text string }
 
 func (c change) isNull() bool { return strings.TrimSpace(c.text) == "null" }
 
-// decode stores the assignment's value in v. For zeroDefault, see Field.ZeroDefault.
-func (c change) decode(v reflect.Value, zeroDefault string) error {
-	from, path, text := c.from, c.path, c.text
+// decode stores the assignment's value in a field.
+func (c change) decode(field Field) error {
+	from, path, text, v := c.from, c.path, c.text, field.Value
 	if c.isNull() {
 		v.SetZero()
 		return nil
@@ -52,7 +53,7 @@ func (c change) decode(v reflect.Value, zeroDefault string) error {
 	}
 	w := decoder{lines: map[string]int{}}
 	if err := cmp.Or(w.value(path, doc.Content[0], v),
-		w.checkZero(path, doc.Content[0], v, zeroDefault)); err != nil {
+		w.checkZero(path, doc.Content[0], field)); err != nil {
 		hint := ""
 		if v.Kind() == reflect.Struct && doc.Content[0].Tag == "!!str" {
 			if f := cmp.Or(find(Fields(v), "kind"), find(Fields(v), "name")); f != nil {
@@ -78,19 +79,19 @@ func CheckZeros(from, assignment string, of any) error {
 		f := find(Fields(v), key)
 		at = joinKeys(at, key)
 		if f.ZeroDefault != "" && f.Value.Kind() == reflect.Struct && f.Value.IsZero() {
-			return usererr.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(at, f.ZeroDefault)), "")
+			return usererr.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(f.ZeroDefault)), "")
 		}
 		v = f.Value
 	}
 	return nil
 }
 
-// apply follows the remaining keys of the path from v, and changes the value that they lead to.
-func (c change) apply(v reflect.Value, keys []string, zeroDefault string) error {
+// apply follows the remaining keys of the path from a field, and changes the value at its end.
+func (c change) apply(field Field, keys []string) error {
 	if len(keys) == 0 {
-		return c.decode(v, zeroDefault)
+		return c.decode(field)
 	}
-	key, prefix := keys[0], c.from+" "+c.path
+	v, key, prefix := field.Value, keys[0], c.from+" "+c.path
 	at := strings.TrimSuffix(strings.TrimSuffix(c.path, strings.Join(keys, ".")), ".")
 	switch v.Kind() {
 	case reflect.Struct:
@@ -99,14 +100,14 @@ func (c change) apply(v reflect.Value, keys []string, zeroDefault string) error 
 			return usererr.Usage(fmt.Sprintf("%s: %v", prefix, &UnknownKey{key, at}),
 				suggestKey(key, Fields(v)))
 		}
-		return c.apply(f.Value, keys[1:], f.ZeroDefault)
+		return c.apply(*f, keys[1:])
 	case reflect.Slice:
 		i, err := strconv.Atoi(key)
 		if err != nil || i < 0 || i >= v.Len() {
 			return usererr.Usage(fmt.Sprintf("%s: %s has %d items; expected the index of an item, "+
 				"starting at 0", prefix, at, v.Len()), "")
 		}
-		return c.apply(v.Index(i), keys[1:], "")
+		return c.apply(Field{Value: v.Index(i)}, keys[1:])
 	case reflect.Map:
 		return c.applyInMap(v, keys)
 	}
@@ -124,7 +125,7 @@ func (c change) applyInMap(v reflect.Value, keys []string) error {
 	if old := v.MapIndex(key); old.IsValid() {
 		item.Set(old)
 	}
-	if err := c.apply(item, keys[1:], ""); err != nil {
+	if err := c.apply(Field{Value: item}, keys[1:]); err != nil {
 		return err
 	}
 	if v.IsNil() {

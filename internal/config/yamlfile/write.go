@@ -114,7 +114,8 @@ func nodeOfFields(v reflect.Value) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.MappingNode}
 	for _, f := range Fields(v) {
 		value := nodeOf(f.Value)
-		if f.ZeroDefault == setting.NoDefault && setting.IsExplicitZero(f.Value.Float()) {
+		if f.ZeroDefault == setting.NoDefault && setting.IsExplicitZero(f.Value.Float()) ||
+			f.ZeroValid && f.Value.Float() == setting.Negligible {
 			value = &yaml.Node{Kind: yaml.ScalarNode, Value: "0"}
 		}
 		if value != nil {

@@ -23,12 +23,12 @@ type Optimiser struct {
 	Kind string `json:"kind,omitempty" yaml:"kind"`
 	// The momentum coefficient, in [0, 1). It applies only to the optimisers momentum and nesterov.
 	// The default is 0.9.
-	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"0.9"`
+	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"0.9" zero:"valid"`
 	// The decay rate of the first moment for adam and adamw. The default is 0.9.
-	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"0.9"`
+	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"0.9" zero:"valid"`
 	// The decay rate of the second moment. The default is 0.999 for adam and adamw, and 0.99 for
 	// rmsprop.
-	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"0.999, or 0.99 for rmsprop"`
+	Beta2 float64 `json:"beta2,omitempty" yaml:"beta2" usual:"0.999, or 0.99 for rmsprop" zero:"valid"`
 	// A constant added to the square root of the second moment for numerical stability. The default
 	// is 1e-8.
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"1e-8"`
@@ -70,8 +70,8 @@ func (o Optimiser) Validate() error {
 		// `above` is the text that describes the setting's lower bound in error messages, such as
 		// "above 0". A setting of 0 is still accepted, because 0 selects the default.
 		above string
-	}{{"momentum", o.Momentum, "above 0"}, {"beta1", o.Beta1, "above 0"},
-		{"beta2", o.Beta2, "above 0"}, {"epsilon", o.Epsilon, "above 0"},
+	}{{"momentum", o.Momentum, "of at least 0"}, {"beta1", o.Beta1, "of at least 0"},
+		{"beta2", o.Beta2, "of at least 0"}, {"epsilon", o.Epsilon, "above 0"},
 		{"decay", o.Decay, "of at least 0"}} {
 		if !(f.value >= 0 && f.value < 1) {
 			return setting.Errorf("optimiser."+f.name, " is %v; expected a value %s and below 1",

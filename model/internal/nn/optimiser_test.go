@@ -210,7 +210,7 @@ func TestTrainConfigRefuses(t *testing.T) {
 		`optimiser "sgdx"; expected one of adagrad, adam`: {Optimiser: Optimiser{Kind: "sgdx"}},
 		"optimiser: momentum is 1; expected": {Optimiser: Optimiser{Kind: "momentum",
 			Momentum: 1}},
-		"optimiser: beta1 is -1; expected a value above 0 " +
+		"optimiser: beta1 is -1; expected a value of at least 0 " +
 			"and below 1": {Optimiser: Optimiser{Beta1: -1}},
 		"optimiser: decay is 1; expected a value of at least 0 " +
 			"and below 1": {Optimiser: Optimiser{Decay: 1}},
