@@ -34,6 +34,11 @@ func (t *trial) forEachChunk(n int, do func(chunk, from, to int)) {
 // numChunks returns the number of chunks needed for n examples.
 func numChunks(n int) int { return (n + evalChunkSize - 1) / evalChunkSize }
 
+// defersMetrics reports whether costly metrics are needed only for the final model.
+func (t *trial) defersMetrics() bool {
+	return t.exp.Evaluation.Every == 0 && t.exp.Evaluation.Average <= 1
+}
+
 // evaluate evaluates a round's model on the test set, in parallel.
 func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Measured, error) {
 	t.evaluated = round
@@ -41,7 +46,7 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 		return t.evaluateTrainerData(ctx, round, params)
 	}
 	set, network, evalTask := &t.data.Test, t.algorithm.Network, t.task()
-	if t.exp.Evaluation.Every == 0 && t.data.LabelKind() != schemas.Numeric && t.trainers == nil {
+	if t.defersMetrics() && t.data.LabelKind() != schemas.Numeric && t.trainers == nil {
 		evalTask = nil // its metrics can take longer than a built-in model's round
 	}
 	p := t.predictor(ctx, params, serverIndex)

@@ -40,10 +40,11 @@ type trainerPool struct {
 	// mean custom metrics of the last evaluation and of the last round that had updates
 	evaluated, trained map[string]float64
 
-	mu      sync.Mutex // guards the fields below
-	states  nodeStates
-	latest  map[string]trainer.ExactMetrics // metrics of each node's latest training, by node name
-	counted []trainer.ExactMetrics          // metrics of the current round's updates
+	mu        sync.Mutex // guards the fields below
+	states    nodeStates
+	latest    map[string]trainer.ExactMetrics // metrics of each node's latest training, by node name
+	counted   []trainer.ExactMetrics          // metrics of the current round's updates
+	predicted []string                        // warnings from the current round's predictions
 }
 
 // usesTrainerData reports whether the trainer supplies its own data, which it does if the
@@ -95,7 +96,9 @@ func (t *trial) setUpTrainers() error {
 	if err := s.FitTo(first.External); err != nil {
 		return err
 	}
-	if t.exp.hasExternalStrategy() && s.Privacy.Clip == 0 {
+	// Under attack, the statistics stay in the delta, where they are forged as for built-in FedAvg.
+	attacked := t.exp.Fleet.Liars.Attack != "" || t.exp.Own.Attack != nil
+	if t.exp.hasExternalStrategy() && s.Privacy.Clip == 0 && !attacked {
 		s.Running = first.External.Running() // a variance often changes by more than the grid's range
 	}
 	t.trainers = &trainerPool{initialParams: first, runningStats: s.Running, states: nodeStates{}}
@@ -210,8 +213,13 @@ func (t *trial) predictor(ctx context.Context, params []float32, node int) *task
 	round := uint64(cmp.Or(t.evaluated, t.result.Rounds))
 	return &task.Asking{Ask: func(x, out []float32) error {
 		program := t.trainers.program(int(turn.Add(1)) % t.cfg.Workers)
-		return t.withSession(program, params, node, round,
-			func(s *trainer.Session) error { return s.Predict(ctx, x, out) })
+		return t.withSession(program, params, node, round, func(s *trainer.Session) error {
+			err := s.Predict(ctx, x, out)
+			t.trainers.mu.Lock()
+			defer t.trainers.mu.Unlock()
+			t.trainers.predicted = append(t.trainers.predicted, s.Exact.Warnings...)
+			return err
+		})
 	}}
 }
 

@@ -51,6 +51,16 @@ func (t *trial) recordTraining() {
 	}
 }
 
+// recordPredictions records the warnings of the trainer's predictions since the previous call.
+func (t *trial) recordPredictions() {
+	if p := t.trainers; p != nil {
+		for _, warning := range trainer.WarningsOf([]trainer.ExactMetrics{{Warnings: p.predicted}}) {
+			t.warn(warning)
+		}
+		p.predicted = nil
+	}
+}
+
 // meanOf returns each metric's mean, weighted by examples, and records the warnings.
 func (t *trial) meanOf(reports []trainer.ExactMetrics) map[string]float64 {
 	terms, examples := map[string][]float64{}, map[string]float64{}

@@ -64,7 +64,7 @@ func (t *trial) hasPersonalLayers() bool {
 func (t *trial) defersOwnModels() bool {
 	// With validation, any round may be released, and Result.Personal has only held-out accuracies.
 	anyRound := t.validator != nil && (t.holdout == nil || t.data.LabelKind() == schemas.Numeric)
-	return t.exp.Evaluation.Every == 0 && !anyRound && !t.exp.usesTrainerData() &&
+	return t.defersMetrics() && !anyRound && !t.exp.usesTrainerData() &&
 		(t.holdout != nil || t.hasPersonalLayers())
 }
 

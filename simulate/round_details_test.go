@@ -80,6 +80,24 @@ choir.serve(`, 1))
 	}
 }
 
+func TestPredictorWarningsReachEachRound(t *testing.T) {
+	tier.Programs.Require(t)
+	x, _ := logisticPair(t)
+	x = withTrainer(t, x, "json", strings.Replace(python.Example(t, "plain.py"), "\nchoir.serve(", `
+import warnings
+@choir.predictor
+def predict(model, x):
+    warnings.warn("stale")
+    return logits(model, x)
+choir.serve(`, 1))
+	r := resultOf(t, x, RunConfig{Workers: 2})
+	for i := range x.Rounds {
+		if got := r.Details[i].Warnings; !slices.Equal(got, []string{"trainer: stale"}) {
+			t.Errorf("round %d has the warnings %q", i+1, got)
+		}
+	}
+}
+
 func TestPythonStrategyMetricsOfEveryRound(t *testing.T) {
 	tier.Python.Require(t)
 	x := withPythonStrategy(t, small(), `
@@ -144,6 +162,10 @@ func TestCostlyMetricsWaitForTheLastRound(t *testing.T) {
 	d, extended := resultOf(t, x, RunConfig{}).Details, resultOf(t, x, RunConfig{Start: last}).Details
 	if len(d) != 1 || d[0].Round != 4 || !reflect.DeepEqual(d, extended) {
 		t.Errorf("long run %+v, extended run %+v", d, extended)
+	}
+	x.Evaluation.Average = 2
+	if d = resultOf(t, x, RunConfig{}).Details; len(d) != 4 || d[2].Metrics["personal.accuracy"] == 0 {
+		t.Errorf("an average over rounds has only %+v", d)
 	}
 }
 

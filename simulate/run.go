@@ -173,6 +173,7 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	} else if x.usesTrainerData() && lacksCorrectCounts(r.Series) {
 		r.Figures, r.Decides = map[string]float64{"loss": r.Final.Loss}, "loss"
 	}
+	t.recordPredictions()
 	if err == nil {
 		r.Privacy, err = t.privacy.spent()
 	}
@@ -236,6 +237,7 @@ func (t *trial) finishRound(
 		}
 	}
 	t.recordTraining()
+	t.recordPredictions()
 	t.finishDetails(&p)
 	// Keep the parameters, but compute their digest only if this round's result is reported or
 	// saved. Hashing a large model can take longer than the round itself.

@@ -93,7 +93,8 @@ def aggregate(model, updates, server):
         assert not values.any()
         values += 1
     for u in updates:
-        assert u.weight == 100 and u.metrics["steps"] == 10 * (u.client + 1) and u.metrics["loss"] > 0
+        assert u.weight == 100 and u.metrics["loss"] > 0
+        assert u.metrics["steps"] == 10 * (u.client + 1)
         assert all((u.model[k] == u.delta[k]).all() for k in model)
     return start(model, server)
 choir.serve_strategy(aggregate, select=select, start=start)`), RunConfig{})
@@ -135,8 +136,15 @@ def train(model, rows, task):
     return 1
 @choir.evaluator
 def evaluate(model, task):
-    return 1, None, model["bn.running_var"][0]
+    return 1, None, abs(model["bn.running_var"][0])
 choir.serve({"a": [0, 0], "bn.running_mean": [0], "bn.running_var": [1]})`)
+	attacked := x
+	attacked.Fleet.Liars.Attack, attacked.Fleet.Liars.Nodes = "sign-flip", 2
+	want := resultOf(t, attacked, RunConfig{}).ModelDigest
+	attacked = withPythonStrategy(t, attacked, "choir.serve_strategy(fedavg)")
+	if got := resultOf(t, attacked, RunConfig{}).ModelDigest; got != want {
+		t.Errorf("under attack, the model is %s, but %s with built-in FedAvg", got, want)
+	}
 	x = withPythonStrategy(t, x, "choir.serve_strategy(lambda model, updates, _: updates[2].model)")
 	for _, x.Compression.Range = range []float64{0, 1} {
 		if r := resultOf(t, x, RunConfig{}); r.Final.Loss != 41 || r.Saturated != 0 {
@@ -202,19 +210,23 @@ def faulty(function):
 choir.serve_strategy(faulty(aggregate), select=faulty(select))`)
 	whole := resultOf(t, x, RunConfig{})
 	for fault, want := range map[string]string{
-		"aggregate: 1 / 0":                                     `strategy.py", line`,
-		"aggregate: os._exit(3)":                               "strategy: the process exited: exit status 3",
-		"aggregate: None":                                      "returned NoneType",
-		"aggregate: {}":                                        "no tensor layers.0.weight",
-		"aggregate: {**model, 'extra': 1}":                     "tensor 'extra'",
-		"aggregate: {**model, 'layers.0.bias': [0]}":           "layers.0.bias with shape (1,); expected (16,)",
-		"aggregate: {k: v * np.nan for k, v in model.items()}": "NaN or infinity in tensor layers.0.weight",
+		"aggregate: 1 / 0":                 `strategy.py", line`,
+		"aggregate: os._exit(3)":           "strategy: the process exited: exit status 3",
+		"aggregate: None":                  "returned NoneType",
+		"aggregate: {}":                    "no tensor layers.0.weight",
+		"aggregate: {**model, 'extra': 1}": "tensor 'extra'",
+
+		"aggregate: {**model, 'layers.0.bias': [0]}": "layers.0.bias with shape (1,); expected (16,)",
+
+		"aggregate: {k: v * np.nan for k, v in model.items()}": "NaN or infinity in tensor " +
+			"layers.0.weight",
 		"aggregate: server.state.update(f=lambda: 0) or model": "can be pickled",
-		"select: [8]":                                          "client 8, which is not in server.available",
-		"select: [1, 1]":                                       "client 1 twice",
-		"select: {1: {'lr': 1}}":                               `no setting "lr"`,
-		"select: {1: {'epochs': 1.5}}":                         "epochs is 1.5; expected an integer",
-		"select: {1: {'mu': np.zeros(2)}}":                     "client setting mu",
+
+		"select: [8]":                      "client 8, which is not in server.available",
+		"select: [1, 1]":                   "client 1 twice",
+		"select: {1: {'lr': 1}}":           `no setting "lr"`,
+		"select: {1: {'epochs': 1.5}}":     "epochs is 1.5; expected an integer",
+		"select: {1: {'mu': np.zeros(2)}}": "client setting mu",
 	} {
 		t.Setenv("FAULT", fault)
 		var file bytes.Buffer

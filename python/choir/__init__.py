@@ -1200,7 +1200,7 @@ def _answer(connection, adapter):
 
 def _handle(adapter, file, rows, task):
     """Returns a request's reply and body. In a simulation, the reply includes Python's warnings."""
-    if "CHOIR_WORKER" not in os.environ or task.do == "predict":
+    if "CHOIR_WORKER" not in os.environ:
         return _REQUESTS[task.do](adapter, file, rows, task)
     texts, show = {}, warnings.showwarning
 

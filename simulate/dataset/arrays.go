@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/data/filedigest"
 	"choir.example/internal/data/readers/arrays"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -43,7 +44,7 @@ func lacksTestArrays(s DataSettings) bool {
 }
 
 // loadArrays reads .npz files and Parquet images.
-func loadArrays(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
+func loadArrays(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	a := &arrayLoader{settings: s, digests: map[string]string{}}
 	if err := a.readSplits(seed); err != nil {
 		return nil, err
@@ -55,6 +56,9 @@ func loadArrays(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 		}
 	}
 	d.Warnings = a.warnings
+	if l.Doubtful != nil && d.Warnings != nil {
+		l.Doubtful(s.Path, validate.Skipped{Warnings: d.Warnings})
+	}
 	return d, nil
 }
 

@@ -134,7 +134,7 @@ type Dataset struct {
 	// Digests holds the digests of the files that a Loader read, in the format of
 	// simulate.Result.Inputs. It is nil for data that was not read from files.
 	Digests map[string]string
-	// Warnings lists doubts about the data's splits, scale and labels. They become notes of each run.
+	// Warnings lists skipped rows and doubts about the data. They become notes of each run.
 	Warnings []string
 
 	// `names` holds the name of each owner, indexed by owner id. It is nil if the names are unknown

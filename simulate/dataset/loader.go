@@ -23,6 +23,9 @@ type Loader struct {
 	// the schema names a text encoder. In that case, the Loader.Schema function must fill in the
 	// encoder's digest and dimension. Encode must be safe for concurrent use.
 	Encode func(s *schemas.Schema, rows []schemas.Row) error
+	// EncodeAndCount, if set, replaces Encode. It also returns the number of truncated texts, which
+	// becomes a warning of the data set.
+	EncodeAndCount func(s *schemas.Schema, rows []schemas.Row) (truncated int, err error)
 
 	// Doubtful is an optional callback. It is called for each file that has skipped rows or
 	// validation warnings, such as numbers that may have been misread. It must be safe for
@@ -82,9 +85,6 @@ func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 		}
 		if digests != nil {
 			one.set.Digests = digests
-		}
-		if l.Doubtful != nil && one.set.Warnings != nil {
-			l.Doubtful(s.Path, validate.Skipped{Warnings: one.set.Warnings})
 		}
 		one.err = cmp.Or(unreadable, one.set.Check())
 	})

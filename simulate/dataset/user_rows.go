@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/data/readers/arrays"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 )
 
@@ -42,20 +43,39 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			return nil, err
 		}
 	}
-	var warnings []string
 	if err := found.checkPixelRange(); err != nil {
-		warnings = []string{s.Path + ": " + err.Error()}
+		own.warn(l, s.Path, validate.Skipped{Warnings: []string{s.Path + ": " + err.Error()}})
 	}
 	found.addRowDigests(digests)
-	if err := l.encode(schema, slices.Concat(found.all, found.test)); err != nil {
+	truncated, err := l.encode(schema, slices.Concat(found.all, found.test))
+	if err != nil {
 		return nil, err
+	}
+	if truncated > 0 {
+		own.warn(l, s.Path, validate.Skipped{
+			Warnings: []string{"the encoder truncated " + format.Count(truncated, "long text")}})
 	}
 	d, err := found.split(seed)
 	if err != nil {
 		return nil, err
 	}
-	d.Digests, d.Warnings = digests, warnings
+	d.Digests, d.Warnings = digests, own.warnings
+	if more := len(d.Warnings) - maxWarnings; more > 0 {
+		d.Warnings = append(d.Warnings[:maxWarnings], fmt.Sprint("more warnings about the data: ", more))
+	}
 	return d, nil
+}
+
+// maxWarnings limits a data set's warnings, because each of thousands of files may have some.
+const maxWarnings = 8
+
+// warn keeps a file's warnings for the data set, and passes them to l.Doubtful.
+func (o *rowReader) warn(l *Loader, path string, skipped validate.Skipped) {
+	texts := validate.Summary(path, skipped)
+	o.warnings = append(o.warnings, texts...)
+	if len(texts) > 0 && l.Doubtful != nil {
+		l.Doubtful(path, skipped)
+	}
 }
 
 // readMature is like read, but adds history features and leaves out the rows whose label is not
@@ -77,9 +97,7 @@ func (o *rowReader) readMature(l *Loader, key, path string) ([]schemas.Row, []in
 	if err != nil {
 		return nil, nil, setting.At(key, err)
 	}
-	if warning != nil && l.Doubtful != nil {
-		l.Doubtful(path, validate.Skipped{Warnings: warning})
-	}
+	o.warn(l, path, validate.Skipped{Warnings: warning})
 	unlabelled := datasets.Unlabelled(o.schema)
 	kept = slices.DeleteFunc(kept, func(i int) bool { return unlabelled(rows[i]) })
 	for to, from := range kept {
@@ -102,8 +120,8 @@ func (o *rowReader) fillHistory(
 		for _, owner := range owners {
 			nodes = append(nodes, names[owner])
 		}
-	} else if raw && key == "path" && l.Doubtful != nil {
-		l.Doubtful(path, validate.Skipped{Warnings: []string{path + ": the history features use all " +
+	} else if raw && key == "path" {
+		o.warn(l, path, validate.Skipped{Warnings: []string{path + ": the history features use all " +
 			"rows, but a real node has only its own; in an experiment, set data.by to the column that " +
 			"names each row's node"}})
 	}
@@ -112,16 +130,18 @@ func (o *rowReader) fillHistory(
 }
 
 // encode replaces texts with embedding vectors in the columns that have an encoder.
-func (l *Loader) encode(s *schemas.Schema, rows []schemas.Row) error {
+func (l *Loader) encode(s *schemas.Schema, rows []schemas.Row) (truncated int, err error) {
 	i := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Encoder != "" })
 	switch {
 	case i < 0:
-		return nil
+		return 0, nil
+	case l.EncodeAndCount != nil:
+		return l.EncodeAndCount(s, rows)
 	case l.Encode == nil:
-		return setting.Errorf("schema", ": column %s requires a text encoder, which this program does "+
-			"not support; use choir simulate", s.Columns[i].Name)
+		return 0, setting.Errorf("schema", ": column %s requires a text encoder, which this program "+
+			"does not support; use choir simulate", s.Columns[i].Name)
 	}
-	return l.Encode(s, rows)
+	return 0, l.Encode(s, rows)
 }
 
 // rowReader reads files in the format that the settings describe.
@@ -132,6 +152,8 @@ type rowReader struct {
 	by      string // see DataSettings.By
 	client  string // if not empty, the owner of all rows in the current file
 	history datasets.FileHistory
+
+	warnings []string // of all files that were read
 }
 
 // withFile opens the file or image directory at path and calls `read` with it. `key` is the name of
@@ -157,9 +179,8 @@ func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines 
 			all, lines = append(all, row), append(lines, line)
 			return nil
 		})
-		if err == nil && l.Doubtful != nil && (skipped.Rows > 0 || len(skipped.Doubts) > 0 ||
-			len(skipped.Warnings) > 0 || skipped.OneLabel != "") {
-			l.Doubtful(path, skipped)
+		if err == nil {
+			o.warn(l, path, skipped)
 		}
 		return err
 	})

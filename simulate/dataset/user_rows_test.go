@@ -2,6 +2,7 @@ package dataset
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,6 +42,9 @@ func TestRowsAreReadAsSettingsSay(t *testing.T) {
 	if len(told) != 1 || !strings.Contains(told[0], `v.csv:5: column price: "viel" is not a number`) {
 		t.Errorf("told %q", told)
 	}
+	if want := []string{s.Path + ": bad rows skipped: 1"}; !slices.Equal(d.Warnings, want) {
+		t.Errorf("the data set has the warnings %q", d.Warnings)
+	}
 	shops := map[int32]int{}
 	for _, g := range d.Columns["store"] {
 		shops[g]++
@@ -69,7 +73,7 @@ func TestImmatureRowsAreLeftOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := len(d.TrainRows) + len(d.ValidationRows) + len(d.TestRows); n != 60 ||
-		!strings.Contains(told, "left out 30 rows") {
+		!strings.Contains(told, "left out 30 rows") || told != fmt.Sprint(d.Warnings) {
 		t.Errorf("%d rows; told %q", n, told)
 	}
 	for i, row := range d.TrainRows {

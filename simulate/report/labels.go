@@ -3,41 +3,37 @@ package report
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
-	"reflect"
 	"slices"
 	"strings"
-
-	"choir.example/simulate"
 )
 
 // value returns a setting of one of the report's setups, or "" if it is unset. Settings omit zeros,
 // so value restores a zero if another setup of the same kind, such as one strategy, has the key.
 func (r *Report) value(s *Setup, key string) string {
 	section := key[:strings.LastIndexByte(key, '.')+1]
-	kinds := []string{section + "name", section + "kind", section + "mechanism", sectionName(key)}
+	kinds := []string{section + "name", section + "kind", sectionName(key)}
 	if s.values[key] == "" && slices.ContainsFunc(r.Setups, func(o *Setup) bool {
 		return o.values[key] != "" &&
 			!slices.ContainsFunc(kinds, func(k string) bool { return o.values[k] != s.values[k] })
 	}) {
-		return literalZero(reflect.TypeFor[simulate.Experiment](), key)
+		return literalZero(key)
 	}
 	return s.values[key]
 }
 
-// literalZero returns "0" or "false" for a setting whose zero does not select a default.
-func literalZero(section reflect.Type, key string) string {
-	name, rest, _ := strings.Cut(key, ".")
-	for _, f := range reflect.VisibleFields(section) {
-		tag, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		switch zero := reflect.Zero(f.Type); {
-		case tag != name:
-		case zero.Kind() == reflect.Struct:
-			return literalZero(f.Type, rest)
-		case f.Tag.Get("usual") != "":
-		case zero.CanInt() || zero.CanUint() || zero.CanFloat() || zero.Kind() == reflect.Bool:
-			return fmt.Sprint(zero)
-		}
+// literalZero returns "0" or "false" for a setting whose zero means just that. For other settings,
+// such as privacy.epsilon, a zero selects a default or switches a feature off.
+func literalZero(key string) string {
+	switch key {
+	case "fleet.dropout", "fleet.stragglers", "fleet.over_selection", "fleet.speed.spread",
+		"fleet.interval", "fleet.bandwidth.spread", "fleet.bandwidth.latency", "fleet.availability.day",
+		"fleet.availability.night", "fleet.liars.nodes", "fleet.liars.target", "robust.f", "data.alpha",
+		"data.beta", "data.public", "local.optimiser.decay", "evaluation.personal.holdout",
+		"evaluation.personal.epochs":
+		return "0"
+	case "strategy.uniform", "fleet.partial", "local.logit_adjustment", "compression.sparse",
+		"data.iid", "data.validate":
+		return "false"
 	}
 	return ""
 }

@@ -223,7 +223,8 @@ func (r *Report) PersonalNote() string {
 		note += "; accuracy is that of the federated model without personal layers or fine-tuning"
 	}
 	if !r.sameHoldout() {
-		note += ". The setups hold out different examples, so compare them by accuracy only"
+		note += ". The setups hold out different examples, so their personal accuracies are not " +
+			"comparable; set the same evaluation.personal.holdout for all"
 	}
 	return note + "."
 }

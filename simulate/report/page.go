@@ -83,9 +83,9 @@ func (s *Setup) Nodes() int {
 
 // Best returns the setup with the highest accuracy, if all setups belong to one experiment. It
 // returns nil if there are several experiments, or if no run has a final accuracy. A setup with
-// personal models competes with their accuracy, unless the setups hold out different examples.
+// personal models competes with their accuracy, so none is best if the holdouts differ.
 func (r *Report) Best() (best *Setup) {
-	if len(r.groups()) != 1 || !r.Classifies() {
+	if len(r.groups()) != 1 || !r.Classifies() || !r.sameHoldout() {
 		return nil
 	}
 	for _, s := range r.Setups {
@@ -166,7 +166,8 @@ func (r *Report) WritePage(w io.Writer) error {
 	others := slices.DeleteFunc(r.Others(), func(name string) bool { return name == personalAccuracy })
 	err := page.Execute(w, map[string]any{"R": r, "Figures": figures, "Runs": runs,
 		"Others": limited(others), "SameHoldout": r.sameHoldout(), "Personal": r.PersonalNote(),
-		"Style": template.CSS(plot.PageStyle + plot.Style), "Partitions": partitions})
+		"LacksCurves": r.anyRun((*Run).lacksCurves),
+		"Style":       template.CSS(plot.PageStyle + plot.Style), "Partitions": partitions})
 	if err != nil {
 		return fmt.Errorf("write report: %w", err)
 	}
@@ -202,7 +203,7 @@ func (r *Report) WriteRounds(w io.Writer) error {
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
 			row := append([]string{s.Label, fmt.Sprint(run.Result.Seed)}, r.values(s, keys)...)
-			for _, p := range run.Points {
+			for _, p := range run.Rounds() {
 				if !classifies || !run.classifies() {
 					p.Accuracy = math.NaN()
 				}

@@ -180,7 +180,8 @@ func (t *paperTable) markdown() string {
 		}
 		b.WriteString("|\n")
 		if i == 0 {
-			fmt.Fprint(&b, strings.Repeat("|---", t.labels), strings.Repeat("|--:", len(row)-t.labels), "|\n")
+			fmt.Fprint(&b, strings.Repeat("|---", t.labels),
+				strings.Repeat("|--:", len(row)-t.labels), "|\n")
 		}
 	}
 	return b.String() + "\n" + markdownSpecial.ReplaceAllString(t.caption, `\$0`) + "\n"

@@ -90,6 +90,9 @@ func TestZeroIsShownUnlessItSelectsADefault(t *testing.T) {
 	x.Fleet.Dropout = .9
 	checkContains(t, outputs(t, run(x, 0, .5), run(two(.1, 0), 0, .5)), "--:|\n| 0 | default | 1 |",
 		"two dropout=0 epochs=default,0,0,,1,", "digest0,,,0,,")
+	x.Privacy.Epsilon, x.Architecture.Depth = 8, 3
+	checkContains(t, outputs(t, run(x, 0, .5), run(two(.1, 2), 0, .5)),
+		"epsilon=default", "depth=default")
 }
 
 func TestRunsOfDifferentLength(t *testing.T) {
@@ -106,8 +109,8 @@ func TestHeldOutAccuracyDoesNotCompeteWithTestAccuracy(t *testing.T) {
 	b.Experiment.Evaluation.Personal.Holdout = .2
 	b.Result.Personal = &simulate.Personal{Own: simulate.Spread{Mean: .9}}
 	r := New([]Run{a, b})
-	if cell := r.Crosses()[0].Cells[1][1]; r.Best() != r.Setups[0] || cell.Mean != .4 {
-		t.Errorf("the best setup is %s, and the heat map has %+v", r.Best().Label, cell)
+	if cell := r.Crosses()[0].Cells[1][1]; r.Best() != nil || cell.Mean != .4 {
+		t.Errorf("the best setup is %v, and the heat map has %+v", r.Best(), cell)
 	}
 }
 
@@ -148,4 +151,14 @@ func TestMetricsAndWarningsReachPageAndCSV(t *testing.T) {
 		t.Error("the strategy's metric has no figure")
 	}
 	checkContains(t, roundRanges([]int{7, 1, 2, 3, 2, 9, 10}), "rounds 1–3, 7, 9–10")
+}
+
+func TestFinalMetricsAndNotesReachTheirRounds(t *testing.T) {
+	r := run(two(.1, 1), 0, .5, .4)
+	r.Result.Notes, r.Result.ReleasedRound = []string{"late"}, 1
+	r.Result.Figures = map[string]float64{"accuracy": .5, "f1": .25}
+	checkContains(t, outputs(t, r), ",0,,0.25\n", ",0,late,\n", "evaluation.every: 1")
+	if r.Points[0].Details != nil || r.Points[1].Details != nil {
+		t.Error("the run's points were modified")
+	}
 }

@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/config/setting"
 	"choir.example/internal/data/filedigest"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
@@ -139,6 +140,11 @@ func flatten(
 	if l := x.Fleet.Liars; l.Attack != "" && l.Nodes == 0 && l.Share == 0 {
 		values["fleet.liars.share"] = "0" // the JSON encoding omits it
 	}
+	for key, value := range values {
+		if value == fmt.Sprint(setting.Negligible) {
+			values[key] = "0"
+		}
+	}
 	addCustomParts(x.Own, values)
 	return values
 }
@@ -178,7 +184,8 @@ func (r *Report) labelSetups() {
 // name of its section varies, the setting may instead belong to another strategy or architecture.
 func appliesUnset(key string, varying []string) bool {
 	name := key[:strings.LastIndexByte(key, '.')+1] + "name"
-	return key == name || !slices.Contains(varying, name) && !slices.Contains(varying, sectionName(key))
+	return key == name || !slices.Contains(varying, name) &&
+		!slices.Contains(varying, sectionName(key))
 }
 
 func namesFirst(keys []string) []string {

@@ -36,10 +36,7 @@ func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetr
 	for _, name := range unsent {
 		s.Exact.Dropped = append(s.Exact.Dropped, fmt.Sprint(name))
 	}
-	warnings, _ := r.Warnings.([]any)
-	for _, text := range warnings[:min(len(warnings), maxWarnings)] {
-		s.Exact.Warnings = append(s.Exact.Warnings, fmt.Sprintf("trainer: %.200s", fmt.Sprint(text)))
-	}
+	s.Exact.Warnings = r.warnings()
 	for _, m := range list {
 		s.Exact.Metrics[m.Name], _ = numbers[m.Name[len(prefix):]].(float64)
 		s.program.accepted.add(m.Name)
@@ -48,6 +45,15 @@ func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetr
 		s.program.dropped.add(fmt.Sprintf("%.50q", name))
 	}
 	return list
+}
+
+// warnings returns the first warnings of a reply.
+func (r *reply) warnings() (texts []string) {
+	all, _ := r.Warnings.([]any)
+	for _, text := range all[:min(len(all), maxWarnings)] {
+		texts = append(texts, fmt.Sprintf("trainer: %.200s", fmt.Sprint(text)))
+	}
+	return texts
 }
 
 // Metrics lists the names of all metrics that the trainer has reported since the Program was

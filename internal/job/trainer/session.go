@@ -130,6 +130,9 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 		if err != nil {
 			return err
 		}
+		if s.Reports {
+			s.Exact.Warnings = append(s.Exact.Warnings, r.warnings()...)
+		}
 		if copy(raw.Bytes(out), r.body) != q.maxReplyBytes {
 			return fmt.Errorf("the process returned %d outputs for %d rows; expected %d per row",
 				len(r.body)/4, q.Rows, q.Outputs)

@@ -267,7 +267,7 @@ func (d *runDir) finish(run report.Run) error {
 		return err
 	}
 	var table, page, result, picture bytes.Buffer
-	err := errors.Join(simulate.WriteCSV(&table, d.points), format.WriteJSON(&result, run.Result),
+	err := errors.Join(simulate.WriteCSV(&table, run.Rounds()), format.WriteJSON(&result, run.Result),
 		format.WriteJSON(&picture, run.Picture), report.New([]report.Run{run}).WritePage(&page))
 	for _, f := range []struct {
 		name string

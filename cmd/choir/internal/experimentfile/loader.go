@@ -33,23 +33,22 @@ type Loader struct {
 
 // NewLoader returns a loader that stops downloading and encoding when ctx is done.
 func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
-	var warned sync.Map // paths whose warnings were printed
+	var warned sync.Map // each file's warnings that were printed
 	l := &Loader{files: encoderloader.Files{Bytes: map[string][]byte{}, Set: vectors.Set{}}}
 	l.byPath = map[string]*schemas.Schema{}
 	l.Schema = func(path string) (*schemas.Schema, error) { return l.resolve(ctx, t, path) }
-	l.Encode = func(s *schemas.Schema, rows []schemas.Row) error {
+	l.EncodeAndCount = func(s *schemas.Schema, rows []schemas.Row) (int, error) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		cut, err := l.files.Put(ctx, t, s, rows)
-		encoderloader.WarnTruncated(t, cut)
-		return err
+		return l.files.Put(ctx, t, s, rows)
 	}
 	l.Doubtful = func(path string, skipped validate.Skipped) {
-		if _, seen := warned.LoadOrStore(path, true); !seen {
+		texts := validate.Summary(path, skipped)
+		if _, seen := warned.LoadOrStore(path+strings.Join(texts, "\n"), true); !seen {
 			rowsfile.PrintWarnings(t, skipped, withSetFlags("--numbers 1.249,5 or 1,249.5"))
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			l.printed = append(l.printed, skipped.Warnings...)
+			l.printed = append(l.printed, texts...)
 		}
 	}
 	return l
@@ -96,18 +95,23 @@ func (l *Loader) Attach(schema string, file []byte) ([]byte, error) {
 	return l.files.Attach(file, l.byPath[schema])
 }
 
-// cachingEncoder caches the vector of each text. It reports truncation only the first time it
-// encodes a text.
+// cachingEncoder caches the result for each text.
 type cachingEncoder struct {
 	encoder vectors.Encoder
-	vectors sync.Map // vectors by text
+	results sync.Map // encodedText by text
+}
+
+type encodedText struct {
+	vector textvalue.Rounded
+	cut    bool
 }
 
 func (r *cachingEncoder) Round(text string) (_ textvalue.Rounded, cut bool) {
-	if vector, ok := r.vectors.Load(text); ok {
-		return vector.(textvalue.Rounded), false
+	cached, _ := r.results.Load(text)
+	e, ok := cached.(encodedText)
+	if !ok {
+		e.vector, e.cut = r.encoder.Round(text)
+		r.results.Store(text, e)
 	}
-	vector, cut := r.encoder.Round(text)
-	r.vectors.Store(text, vector)
-	return vector, cut
+	return e.vector, e.cut
 }
