@@ -37,7 +37,7 @@ type StrategySettings struct {
 	// for feddyn: weight α of the dynamic regulariser, above 0
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"set by the strategy"`
 	// for q-fedavg: the fairness exponent, at least 0; larger values favour nodes with a high loss
-	Q float64 `json:"q,omitempty" yaml:"q" zero:"valid"`
+	Q float64 `json:"q,omitempty" yaml:"q" usual:"unset"`
 
 	// for fedbuff: number of updates per server step, above 0
 	Buffer int `json:"buffer,omitempty" yaml:"buffer" usual:"set by the strategy"`
@@ -178,8 +178,8 @@ func (s StrategySettings) Strategy() (Strategy, error) {
 func (t paramDefaults) resolve(strategy, parameter string, v reflect.Value) error {
 	defaults, taken := t[parameter]
 	switch {
-	case parameter == "mu" && setting.IsExplicitZero(v.Float()),
-		(taken && paramsBelowOne[parameter] || parameter == "q") && v.Float() == setting.Negligible:
+	case (parameter == "mu" || parameter == "q") && setting.IsExplicitZero(v.Float()),
+		taken && paramsBelowOne[parameter] && v.Float() == setting.Negligible:
 		v.SetZero()
 	case v.IsZero() && defaults == required:
 		return setting.At(parameter, fmt.Errorf("%s requires %s, a number above 0", strategy, parameter))

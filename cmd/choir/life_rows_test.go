@@ -63,7 +63,8 @@ var (
 	goodTable = []string{"rounds: 2\nlocal: {epochs: 8}", "rounds: 2\nlocal: {epochs: 8}\nrelease: best",
 		"rounds: 1\nlocal: {epochs: 8}\narchitecture: {name: mlp, hidden: [8]}",
 		"rounds: 3", "rounds: 4\narchitecture: {name: trees, trees: 20, depth: 3, rate: 0.6}"}
-	weakJob = []string{"rounds: 1\nlocal: {learning_rate: 0.005}"}
+	weakJob = []string{"rounds: 1\nlocal: {learning_rate: 0.005}",
+		"rounds: 2\nlocal: {learning_rate: 0.005, steps: 2, round_decay: 0.5}"}
 )
 
 var labelKinds = []labelKind{

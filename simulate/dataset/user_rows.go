@@ -38,6 +38,9 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if err := own.readTables(l, "path", s.Path, found); err != nil {
 		return nil, err
 	}
+	// The training files' warnings come last, because maxWarnings may cut the list.
+	ofTraining := own.warnings
+	own.warnings = nil
 	if s.Test != "" {
 		if err := own.readTables(l, "test", s.Test, found); err != nil {
 			return nil, err
@@ -59,9 +62,10 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.Digests, d.Warnings = digests, own.warnings
+	d.Digests, d.Warnings = digests, append(own.warnings, ofTraining...)
 	if more := len(d.Warnings) - maxWarnings; more > 0 {
-		d.Warnings = append(d.Warnings[:maxWarnings], fmt.Sprint("more warnings about the data: ", more))
+		d.Warnings = append(d.Warnings[:maxWarnings], fmt.Sprintf("the results omit %s about the data; "+
+			"bad rows skipped in all files: %d", format.Count(more, "warning"), own.skipped))
 	}
 	return d, nil
 }
@@ -73,6 +77,7 @@ const maxWarnings = 8
 func (o *rowReader) warn(l *Loader, path string, skipped validate.Skipped) {
 	texts := validate.Summary(path, skipped)
 	o.warnings = append(o.warnings, texts...)
+	o.skipped += skipped.Rows
 	if len(texts) > 0 && l.Doubtful != nil {
 		l.Doubtful(path, skipped)
 	}
@@ -154,6 +159,7 @@ type rowReader struct {
 	history datasets.FileHistory
 
 	warnings []string // of all files that were read
+	skipped  int      // bad rows in those files
 }
 
 // withFile opens the file or image directory at path and calls `read` with it. `key` is the name of

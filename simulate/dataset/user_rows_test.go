@@ -105,3 +105,21 @@ func TestTheLabelDelayAppliesToEachFile(t *testing.T) {
 		t.Errorf("%d training and validation rows, %d test rows", n, len(d.TestRows))
 	}
 }
+
+func TestWarningsOfManyFilesAreSummarised(t *testing.T) {
+	clients := map[string]string{}
+	for i := range 10 {
+		clients[fmt.Sprint(i, ".csv")] = germanRows()
+	}
+	dir := fixture.Files(t, map[string]string{"t.csv": germanRows(), "v.json": fixture.VisitSchema})
+	d, err := new(Loader).Load(DataSettings{Path: fixture.Files(t, clients), Test: dir + "/t.csv",
+		Schema: dir + "/v.json", By: "store",
+		Read: data.Options{Numbers: "1249,5", Positive: "ja", SkipBad: 1}}, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w := d.Warnings; len(w) != 9 || !strings.Contains(w[0], "t.csv") ||
+		!strings.HasSuffix(w[8], "3 warnings about the data; bad rows skipped in all files: 11") {
+		t.Errorf("%q", w)
+	}
+}

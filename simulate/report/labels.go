@@ -29,7 +29,7 @@ func literalZero(key string) string {
 		"fleet.interval", "fleet.bandwidth.spread", "fleet.bandwidth.latency", "fleet.availability.day",
 		"fleet.availability.night", "fleet.liars.nodes", "fleet.liars.target", "robust.f", "data.alpha",
 		"data.beta", "data.public", "local.optimiser.decay", "evaluation.personal.holdout",
-		"evaluation.personal.epochs":
+		"evaluation.personal.epochs", "local.clip":
 		return "0"
 	case "strategy.uniform", "fleet.partial", "local.logit_adjustment", "compression.sparse",
 		"data.iid", "data.validate":

@@ -141,7 +141,7 @@ func flatten(
 		values["fleet.liars.share"] = "0" // the JSON encoding omits it
 	}
 	for key, value := range values {
-		if value == fmt.Sprint(setting.Negligible) {
+		if value == fmt.Sprint(setting.Negligible) && !strings.Contains(key, "settings.") {
 			values[key] = "0"
 		}
 	}

@@ -59,7 +59,8 @@ func Needs(s *fedavg.Settings) uint32 {
 		protocol.PrivacyFilters.NeededIf(s.Privacy.Window != 0),
 		protocol.CalibratedClipping.NeededIf(s.Privacy.Clipping != ""),
 		protocol.LocalControls.NeededIf(s.Local.Steps != 0 || s.Local.RoundDecay != 0 ||
-			s.Strategy.Name == "fedprox" && setting.IsExplicitZero(s.Strategy.Mu)),
+			s.Strategy.Name == "fedprox" && setting.IsExplicitZero(s.Strategy.Mu) ||
+			s.Strategy.Name == "q-fedavg" && setting.IsExplicitZero(s.Strategy.Q)),
 		protocol.Devices.NeededIf(s.Population != ""),
 		protocol.CoarseHistograms.NeededIf(s.Compression.Histograms == family.CoarseHistograms),
 	)

@@ -25,6 +25,7 @@ func TestLocalControlsNeedProtocol5(t *testing.T) {
 		{Local: fedavg.LocalSettings{Steps: 3}},
 		{Local: fedavg.LocalSettings{RoundDecay: .5}},
 		{Strategy: fedavg.StrategySettings{Name: "fedprox", Mu: setting.ExplicitZero()}},
+		{Strategy: fedavg.StrategySettings{Name: "q-fedavg", Q: setting.ExplicitZero()}},
 	} {
 		spec := logisticSpec(t, s)
 		decoded, err := Settings(spec)

@@ -26,8 +26,8 @@ type Eraser struct {
 	// DropState destroys the data on disk that the node has computed from its rows. The node stores
 	// no more such data until the returned function is called.
 	DropState func() (resume func(), err error)
-	// DropPersonal destroys the node's personal models. The node stores no new ones until the
-	// returned function is called. DropPersonal may be nil.
+	// DropPersonal destroys the node's personal models and task.state. The node stores no new ones
+	// until the returned function is called. DropPersonal may be nil.
 	DropPersonal func() (resume func(), err error)
 	// TrainerData is true if the node's external trainer may have its own copy of data outside the
 	// node's tables. An erasure cannot delete such data.

@@ -123,6 +123,9 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 	if x.Strategy.Name != "fedprox" && x.Strategy.Mu == 0 {
 		x.Strategy.Mu = 0 // only for fedprox is setting.ExplicitZero part of a run's identity
 	}
+	if x.Strategy.Name != "q-fedavg" && x.Strategy.Q == 0 {
+		x.Strategy.Q = 0
+	}
 	if l := &x.Fleet.Liars; l.Share == 0 && (l.Nodes != 0 || l.Attack == "") {
 		l.Share = 0 // likewise, only where it switches an attack off
 	}

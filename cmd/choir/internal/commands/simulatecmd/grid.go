@@ -109,7 +109,9 @@ func setStrategyDefaults(s *fedavg.StrategySettings) {
 			s.Mu = cmp.Or(s.Mu, .01)
 		}
 	case "q-fedavg":
-		s.Q = cmp.Or(s.Q, .1)
+		if !setting.IsExplicitZero(s.Q) {
+			s.Q = cmp.Or(s.Q, .1)
+		}
 	}
 }
 
