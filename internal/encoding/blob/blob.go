@@ -18,23 +18,26 @@ const LeafBytes = 1 << 20
 // ID returns the id of a blob. It is the SHA-256 hash of the blob's manifest, which lists the
 // blob's length and the SHA-256 hash of each leaf.
 func ID(body []byte) [32]byte {
-	var first, second Leaves
+	var second []byte
 	var beside sync.WaitGroup
-	if half := len(body) / LeafBytes / 2 * LeafBytes; half > 0 {
+	whole, unit := Leaves{length: uint64(len(body))}, leavesAtOnce()*LeafBytes
+	if half := len(body) / unit / 2 * unit; half > 0 {
 		rest := body[half:]
-		beside.Go(func() { second.addAll(rest) })
+		beside.Go(func() { second = appendSums(nil, rest) })
 		body = body[:half]
 	}
-	first.addAll(body)
+	first := appendSums(nil, body)
 	beside.Wait()
-	whole := Leaves{first.length + second.length, append(first.sums, second.sums...)}
+	whole.sums = append(first, second...)
 	return whole.ID()
 }
 
-func (l *Leaves) addAll(body []byte) {
+func appendSumsSerially(sums, body []byte) []byte {
 	for leaf := range slices.Chunk(body, LeafBytes) {
-		l.Add(leaf)
+		sum := sha256.Sum256(leaf)
+		sums = append(sums, sum[:]...)
 	}
+	return sums
 }
 
 // Leaves computes a blob's id incrementally, without holding the whole blob in memory. The zero

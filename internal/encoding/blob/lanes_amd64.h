@@ -1,0 +1,88 @@
+// The body of a laneKernel. DI points to the states, SI to the data pointers, and DX counts blocks.
+// AX is the offset in each message. R10 points to the message schedule, and BX to its current word.
+
+	LEAQ 31(SP), R10
+	ANDQ $-32, R10
+	XORQ AX, AX
+	VBROADCASTI128 byteSwap<>(SB), Y14
+	VMOVDQU 0(DI), Y0
+	VMOVDQU 32(DI), Y1
+	VMOVDQU 64(DI), Y2
+	VMOVDQU 96(DI), Y3
+	VMOVDQU 128(DI), Y4
+	VMOVDQU 160(DI), Y5
+	VMOVDQU 192(DI), Y6
+	VMOVDQU 224(DI), Y7
+
+block:
+	MOVQ R10, BX
+	MOVQ $4, CX
+
+transpose: // words 0 to 15, four at a time
+	LOAD(0, X8, Y8)
+	LOAD(1, X9, Y9)
+	LOAD(2, X10, Y10)
+	LOAD(3, X11, Y11)
+	VPUNPCKLDQ Y9, Y8, Y12
+	VPUNPCKHDQ Y9, Y8, Y13
+	VPUNPCKLDQ Y11, Y10, Y9
+	VPUNPCKHDQ Y11, Y10, Y11
+	VPUNPCKLQDQ Y9, Y12, Y8
+	VPUNPCKHQDQ Y9, Y12, Y9
+	VPUNPCKLQDQ Y11, Y13, Y10
+	VPUNPCKHQDQ Y11, Y13, Y11
+	VMOVDQA Y8, 0(BX)
+	VMOVDQA Y9, 32(BX)
+	VMOVDQA Y10, 64(BX)
+	VMOVDQA Y11, 96(BX)
+	ADDQ $16, AX
+	ADDQ $128, BX
+	DECQ CX
+	JNZ transpose
+
+	MOVQ $48, CX
+
+schedule: // words 16 to 63
+	VMOVDQA (-15*32)(BX), Y11
+	SMALL_SIGMA(Y11, 7, 18, 3)
+	VPADDD (-16*32)(BX), Y8, Y12
+	VPADDD (-7*32)(BX), Y12, Y12
+	VMOVDQA (-2*32)(BX), Y11
+	SMALL_SIGMA(Y11, 17, 19, 10)
+	VPADDD Y8, Y12, Y12
+	VMOVDQA Y12, (BX)
+	ADDQ $32, BX
+	DECQ CX
+	JNZ schedule
+
+	MOVQ R10, BX
+	LEAQ ·roundConstants(SB), R8
+	MOVQ $8, CX
+
+rounds:
+	ROUND(0, Y0, Y1, Y2, Y3, Y4, Y5, Y6, Y7)
+	ROUND(1, Y7, Y0, Y1, Y2, Y3, Y4, Y5, Y6)
+	ROUND(2, Y6, Y7, Y0, Y1, Y2, Y3, Y4, Y5)
+	ROUND(3, Y5, Y6, Y7, Y0, Y1, Y2, Y3, Y4)
+	ROUND(4, Y4, Y5, Y6, Y7, Y0, Y1, Y2, Y3)
+	ROUND(5, Y3, Y4, Y5, Y6, Y7, Y0, Y1, Y2)
+	ROUND(6, Y2, Y3, Y4, Y5, Y6, Y7, Y0, Y1)
+	ROUND(7, Y1, Y2, Y3, Y4, Y5, Y6, Y7, Y0)
+	ADDQ $32, R8
+	ADDQ $256, BX
+	DECQ CX
+	JNZ rounds
+
+	ADD_TO_STATE(0, Y0)
+	ADD_TO_STATE(1, Y1)
+	ADD_TO_STATE(2, Y2)
+	ADD_TO_STATE(3, Y3)
+	ADD_TO_STATE(4, Y4)
+	ADD_TO_STATE(5, Y5)
+	ADD_TO_STATE(6, Y6)
+	ADD_TO_STATE(7, Y7)
+	DECQ DX
+	JNZ block
+
+	VZEROUPPER
+	RET
