@@ -240,4 +240,6 @@ const (
 	//
 	// ReasonCodes stores a machine-readable code with the message that explains a job's state.
 	ReasonCodes Feature = V5
+	// SampledEnvelopes lets a node identify a resumable upload without hashing all of it.
+	SampledEnvelopes Feature = V5
 )

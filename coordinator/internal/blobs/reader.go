@@ -118,7 +118,13 @@ func (s *Store) ReadLocal(id [32]byte) ([]byte, error) {
 	}
 	defer f.close()
 	body := memory.Make[byte](int(f.size))[:0]
-	if err := f.verify(func(leaf []byte) { body = append(body, leaf...) }); err != nil {
+	read := f.verify
+	// Each leaf is authenticated with the blob's id and its position. If the length is also known to
+	// be right, the content need not be hashed again.
+	if s.lengths.has(id, f.size) {
+		read = f.decrypt
+	}
+	if err := read(func(leaf []byte) { body = append(body, leaf...) }); err != nil {
 		return nil, err
 	}
 	return body, nil
@@ -170,10 +176,9 @@ func (f leafFile) leaf(i int, buf []byte) ([]byte, error) {
 	return f.store.Box.OpenInPlace(leafAssociatedData(f.id, i), buf)
 }
 
-// verify reads the whole blob and checks that its content matches its id. It calls `use` with each
-// decrypted block (leaf). The callback must not retain the slice.
-func (f leafFile) verify(use func(leaf []byte)) error {
-	var leaves blob.Leaves
+// decrypt calls `use` with each decrypted block (leaf), and removes the file if one is damaged. The
+// callback must not retain the slice.
+func (f leafFile) decrypt(use func(leaf []byte)) error {
 	buf := make([]byte, min(f.size+seal.Overhead, sealedLeafBytes))
 	for i := range f.count() {
 		leaf, err := f.leaf(i, buf)
@@ -183,8 +188,20 @@ func (f leafFile) verify(use func(leaf []byte)) error {
 		if err != nil {
 			return err
 		}
+		use(leaf)
+	}
+	return nil
+}
+
+// verify is like decrypt, and also checks that the content matches the blob's id.
+func (f leafFile) verify(use func(leaf []byte)) error {
+	var leaves blob.Leaves
+	err := f.decrypt(func(leaf []byte) {
 		leaves.Add(leaf)
 		use(leaf)
+	})
+	if err != nil {
+		return err
 	}
 	if leaves.ID() != f.id {
 		return f.store.discard(f.id)

@@ -1,7 +1,7 @@
 package intake
 
 import (
-	"crypto/sha256"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +15,7 @@ import (
 type spooledEnvelope struct {
 	spool *spool
 	part  *partialUpload
+	head  []byte // the first bytes of the file; the first read, which verifies the update, sets it
 }
 
 // hold returns a reference to the uploaded envelope, which protects its file from being changed or
@@ -28,7 +29,7 @@ func (w *spoolWriter) hold() (*spooledEnvelope, error) {
 		return nil, w.lost
 	}
 	w.part.holders++
-	return &spooledEnvelope{w.spool, w.part}, nil
+	return &spooledEnvelope{spool: w.spool, part: w.part}, nil
 }
 
 func (e *spooledEnvelope) release() {
@@ -55,6 +56,9 @@ func (e *spooledEnvelope) read(f func(io.Reader) error) error {
 		return &SpoolError{err}
 	}
 	defer file.Close() // The error from Close is ignored, because nothing was written to the file.
+	if err := e.checkHead(file); err != nil {
+		return &SpoolError{err}
+	}
 	r := &envelopeFile{file: file, left: e.size()}
 	err = f(r)
 	if r.err != nil {
@@ -71,11 +75,22 @@ func (e *spooledEnvelope) copyTo(w io.Writer) error {
 	})
 }
 
-// digest returns the envelope's SHA-256.
-func (e *spooledEnvelope) digest() ([sha256.Size]byte, error) {
-	h := sha256.New()
-	err := e.copyTo(h)
-	return [sha256.Size]byte(h.Sum(nil)), err
+// headBytes covers the first recipient's ephemeral key and wrapped file key in an age header.
+const headBytes = 256
+
+// checkHead returns an error if the file does not start as it did when it was first read. The start
+// identifies the file key, with which decryption authenticates all other bytes.
+func (e *spooledEnvelope) checkHead(file *os.File) error {
+	head := make([]byte, min(e.size(), headBytes))
+	if _, err := file.ReadAt(head, 0); err != nil {
+		return err
+	}
+	if e.head == nil {
+		e.head = head
+	} else if !bytes.Equal(head, e.head) {
+		return errors.New("the file no longer matches the update that was verified")
+	}
+	return nil
 }
 
 // envelopeFile reads a file of known size and records any read error.

@@ -230,10 +230,15 @@ func TestCutUploadResumes(t *testing.T) {
 			}
 			return u, err
 		}
-		if _, err := resumeAfter(make([]byte, 50)); status.Code(err) != codes.DataLoss {
-			t.Errorf("parts that do not fit: %v", err)
+		h.Envelope = bytes.Repeat([]byte{7}, 32) // the node chooses the identifier
+		for at := range len(envelope) - 1 {
+			head := slices.Clone(envelope[:len(envelope)-1])
+			head[at] ^= 1
+			if _, err := resumeAfter(head); status.Code(err) != codes.DataLoss {
+				t.Fatalf("byte %d is damaged: %v", at, err)
+			}
+			in.holdsNothing()
 		}
-		in.holdsNothing()
 		_, err := resumeAfter(envelope[:100])
 		in.must(err)
 	})
@@ -264,7 +269,10 @@ func TestChangedSpoolIsTheDisksFault(t *testing.T) {
 		in.must(err)
 		p.Weight++
 		other, _ := in.seal("a", p.Encode())
-		for _, content := range [][]byte{other, envelope[:100]} {
+		damaged := slices.Clone(envelope)
+		damaged[len(damaged)-20] ^= 1
+		mixed := slices.Concat(envelope[:headBytes], other[headBytes:])
+		for _, content := range [][]byte{other, envelope[:100], envelope[:300], damaged, mixed} {
 			in.must(os.WriteFile(in.files()[0], content, 0o600))
 			_, err := readAll(u)
 			if _, ok := errors.AsType[*SpoolError](err); !ok {

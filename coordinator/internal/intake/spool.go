@@ -69,7 +69,7 @@ type sender struct {
 // partialUpload is an envelope that has been partly or completely received.
 type partialUpload struct {
 	sender
-	digest         string // SHA-256 of the envelope; empty if the upload cannot resume
+	digest         string // UploadHeader.envelope; empty if the upload cannot resume
 	path           string
 	size, received int64
 	slowFrom       time.Time

@@ -2,7 +2,6 @@ package intake
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"sync"
 
@@ -114,23 +113,22 @@ func (u *Update) Release() {
 }
 
 // ReadPayload calls f with a reader for the update's payload. It may return an error even after f
-// has read everything, because the digest that detects disk corruption can be checked only at the
-// end.
+// has read everything, because disk corruption may be detected only at the end.
 func (u *Update) ReadPayload(f func(r io.Reader, size int64) error) error {
 	if u.Plain != nil {
 		return f(bytes.NewBuffer(u.Plain), int64(len(u.Plain)))
 	}
 	return u.envelope.read(func(envelope io.Reader) error {
-		in, err := seal.OpenUpdate(envelope, u.envelope.size(), u.keys()...)
+		plain, err := seal.OpenPieces(envelope, u.envelope.size(), u.keys()...)
 		if err != nil {
 			return &SpoolError{err}
 		}
-		failure := f(in, in.Size)
-		signed, err := in.Finish()
-		if err == nil && signed.Digest != u.Digest {
-			err = errors.New("the file no longer matches the update that was verified")
+		// Skip the recipients and signatures, which have been verified.
+		_, failure := io.CopyN(io.Discard, plain, plain.Size-u.size)
+		if failure == nil {
+			failure = f(plain, u.size)
 		}
-		if err != nil {
+		if err := plain.Close(); err != nil {
 			return &SpoolError{err}
 		}
 		return failure

@@ -2,7 +2,6 @@ package intake
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"io"
 	"io/fs"
@@ -150,26 +149,16 @@ func (u *upload) open(
 	if err != nil {
 		return nil, err
 	}
-	if resumed {
-		err = u.checkDigest(envelope)
-	}
-	if err == nil {
-		verified, err = verify(envelope)
-	}
-	if err != nil {
+	if verified, err = verify(envelope); err != nil {
 		envelope.release()
 	}
-	return verified, err
-}
-
-// checkDigest checks the envelope of a resumed upload against the digest in the header.
-func (u *upload) checkDigest(envelope *spooledEnvelope) error {
-	digest, err := envelope.digest()
-	if err == nil && digest != [sha256.Size]byte(u.header.Envelope) {
-		return status.Error(codes.DataLoss, "upload: the resumed upload does not match its digest; "+
-			"send the update again")
+	// The stored part of a resumed upload may be damaged, which is not the node's fault.
+	refused, ok := errors.AsType[*RefusedError](err)
+	if resumed && ok && refused.Reason == audit.ReasonDecrypt {
+		return nil, status.Error(codes.DataLoss,
+			"upload: the resumed upload cannot be decrypted; send the update again")
 	}
-	return err
+	return verified, err
 }
 
 // timedUpload reads an upload with a timeout on each message, so that a stalled upload fails.

@@ -158,7 +158,7 @@ func (p plainAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 // updates).
 type roundUpdates struct {
 	sum    *fedavg.Sum
-	digest [32]byte // digest of the `sum` field; set when the round's result is stored
+	digest state.Digest // digest of the `sum` field; may be zero until the round's result is stored
 	// withEarlier is `sum` plus the sums of the round's earlier attempts, or nil if there are none.
 	withEarlier *fedavg.Sum
 	// subtotal is the blob of the total so far if the round needs another attempt, and otherwise zero.
@@ -204,6 +204,10 @@ func (rs *Rounds) merge(
 		return nil, abandon(err)
 	}
 	all.sum = updatecodec.PlainSum(sum)
+	// The sum of a single batch has already been hashed, and compared with the log.
+	if len(r.Batches) == 1 && !defersSum(r.Batches[0].Nodes[0]) && all.sum.Salt == [32]byte{} {
+		all.digest = r.Batches[0].Sum
+	}
 	slices.SortFunc(all.byNode, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
 	return all, nil
 }

@@ -28,7 +28,9 @@ func (rs *Rounds) storeResult(
 	// Hash the sum in the background while the result is computed. The nodes are only waiting at
 	// this point, so a processor is free.
 	var background sync.WaitGroup
-	background.Go(func() { all.digest = all.sum.Digest() })
+	if all.digest.IsZero() {
+		background.Go(func() { all.digest = all.sum.Digest() })
+	}
 	defer background.Wait()
 	if !all.subtotal.IsZero() {
 		return m, nil

@@ -150,14 +150,25 @@ func (c *Cache) baseOf(t *choirv1.Task) (id []byte) {
 	return id
 }
 
+// unverifiedBase returns the file of the model that the node last trained from in a job, or nil. It
+// may be truncated, so the caller must check the id of whatever it builds from it.
+func (c *Cache) unverifiedBase(job string, id []byte) []byte {
+	file, damage := c.kept(job, keptTraining).Peek(hex.EncodeToString(id))
+	if damage >= 0 {
+		return nil
+	}
+	return file
+}
+
 // FrozenTensors returns the bytes of a job's frozen tensors, which training does not change. Every
 // model file of the job ends with these bytes, so they need not be downloaded again. The result is
-// nil if the job has no frozen tensors or they are not cached.
+// nil if the job has no frozen tensors or they are not cached. The caller must check the id of the
+// completed file.
 func (c *Cache) FrozenTensors(job string) []byte {
 	id, frozen := c.base(job)
 	if frozen == 0 {
 		return nil
 	}
-	file, _ := c.Find(id)
+	file := c.unverifiedBase(job, id)
 	return file[uint64(len(file))-min(frozen, uint64(len(file))):]
 }

@@ -175,7 +175,7 @@ func (f *Fetcher) fetchByDiffs(ctx context.Context, t *choirv1.Task) []byte {
 	if len(base) != len(t.Model) {
 		return nil
 	}
-	file, _ := f.Cache.Find(base)
+	file := f.Cache.unverifiedBase(t.Key.GetJob(), base)
 	if file == nil {
 		return nil
 	}

@@ -120,6 +120,26 @@ func TestWrongChainMeansTheWholeModel(t *testing.T) {
 	}
 }
 
+func TestTruncatedBaseMeansTheWholeModel(t *testing.T) {
+	t.Parallel()
+	first, _ := nodetest.Encode(t, nodetest.Model(t, "m", 1))
+	next := nodetest.Model(t, "m", 2)
+	exact, _ := nodetest.Encode(t, next)
+	second := slices.Clone(first)
+	chain, _ := shadow.Advance(second, exact, next.Network)
+	for _, size := range []int{3, 20, len(first) - 4, len(first) - 1} {
+		synctest.Test(t, func(t *testing.T) {
+			f, s := withShelf(t, t.TempDir())
+			id := s.put(first)
+			s.want(t, f, &choirv1.Task{Model: id}, id, "whole")
+			f.Cache.kept("job", keptTraining).Write(fmt.Sprintf("%x", id), 0, first[:size])
+			task := &choirv1.Task{Model: s.put(second), Shadowed: true}
+			s.chain = chain
+			s.want(t, f, task, task.Model, "chain whole")
+		})
+	}
+}
+
 // A node caches statistics from round to round, and candidates until the next evaluation.
 func TestWhatANodeKeeps(t *testing.T) {
 	t.Parallel()

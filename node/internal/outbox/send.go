@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/protocol"
 	"choir.example/node/internal/partial"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
@@ -33,8 +32,8 @@ type Delivery struct {
 // ackGracePeriod.
 func (o *Outbox) Send(ctx context.Context, d Delivery) (*Ack, error) {
 	t, h := d.Task, d.Header
-	u := &transport.Upload{Key: t.Key, To: d.To, Resumes: protocol.ResumableUploads.In(t.Protocol),
-		Disk: d.Disk, Progress: d.Progress}
+	u := &transport.Upload{Key: t.Key, To: d.To, Protocol: t.Protocol, Disk: d.Disk,
+		Progress: d.Progress}
 	if err := u.Seal(d.Payload, o.deps.ID.Key); err != nil {
 		return nil, err
 	}

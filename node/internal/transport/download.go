@@ -57,6 +57,8 @@ type Download struct {
 	route   route
 	timeout *time.Timer
 	body    []byte
+	// verified is true if body was completed with Tail, and found to match ID.
+	verified bool
 	// maxReceived is the greatest length that body has reached. After the download restarts, only
 	// bytes beyond this length count as progress.
 	maxReceived int
@@ -73,7 +75,7 @@ func (c *Client) Fetch(ctx context.Context, d *Download) ([]byte, error) {
 	if d.body = c.takeInlined(d); d.body != nil {
 		return d.body, nil
 	}
-	d.body = d.Disk.Read(d.File())
+	d.body, d.verified = d.Disk.Read(d.File()), false
 	if d.isComplete() {
 		d.written = len(d.body)
 		return d.body, nil
@@ -102,7 +104,9 @@ func (d *Download) File() string {
 	return hex.EncodeToString(d.ID)
 }
 
-func (d *Download) isComplete() bool { return d.Base == nil && HasID(d.body, d.ID) }
+func (d *Download) isComplete() bool {
+	return d.verified || d.Base == nil && HasID(d.body, d.ID)
+}
 
 func (d *Download) restart() { d.body, d.written = nil, 0 }
 
@@ -185,7 +189,7 @@ func (d *Download) addTail(bytes int) bool {
 	if !HasID(whole, d.ID) {
 		return false
 	}
-	d.body = whole
+	d.body, d.verified = whole, true
 	return true
 }
 

@@ -5,10 +5,12 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/protocol"
 	"choir.example/node/internal/partial"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -41,7 +43,7 @@ type Upload struct {
 	Key      *choirv1.RoundKey
 	Update   [32]byte // digest of the payload; Seal sets it
 	To       []string // recipients to which the update is encrypted
-	Resumes  bool     // whether the coordinators support resumable uploads
+	Protocol uint32   // the version that all coordinators support
 	Disk     partial.Dir
 	Progress func(done, total uint64)
 
@@ -67,15 +69,32 @@ func (u *Upload) Seal(payload []byte, key ed25519.PrivateKey) (err error) {
 	u.began, u.acked = time.Now(), map[string]uint64{}
 	if saved := u.Disk.Read(holderFile); saved != nil {
 		u.Update, u.envelope = seal.UpdateDigest(payload), u.Disk.Read(envelopeFile)
-		u.digest = sha256.Sum256(u.envelope)
+		u.digest = u.envelopeDigest()
 		if holder, same := strings.CutPrefix(string(saved), u.fingerprint()); same {
 			u.route.first, u.saved, u.sent = holder, holder, true
 			return nil
 		}
 	}
 	u.envelope, u.Update, err = seal.SealUpdate(payload, key, u.To)
-	u.digest = sha256.Sum256(u.envelope)
+	u.digest = u.envelopeDigest()
 	return err
+}
+
+// envelopeDigest returns the digest that tells this ciphertext from all others. Its length and a
+// sample are enough for that, because each encryption has a new key. Damage elsewhere is detected by
+// authenticated encryption, both on this node's disk and at the coordinator. Older coordinators
+// expect the digest of all bytes.
+func (u *Upload) envelopeDigest() [32]byte {
+	if !protocol.SampledEnvelopes.In(u.Protocol) {
+		return sha256.Sum256(u.envelope)
+	}
+	const stride, sample = 64 << 10, 256
+	h := sha256.New()
+	fmt.Fprintln(h, len(u.envelope))
+	for part := range slices.Chunk(u.envelope, stride) {
+		h.Write(part[:min(len(part), sample)])
+	}
+	return [32]byte(h.Sum(nil))
 }
 
 func (u *Upload) fingerprint() string { return fmt.Sprintf("%x %x %q ", u.Update, u.digest, u.To) }
@@ -85,7 +104,7 @@ func (u *Upload) fingerprint() string { return fmt.Sprintf("%x %x %q ", u.Update
 func (u *Upload) acknowledged(address string, bytes uint64) {
 	size := uint64(len(u.envelope))
 	u.Progress(bytes, size)
-	if !u.Resumes {
+	if !protocol.ResumableUploads.In(u.Protocol) {
 		return
 	}
 	u.route.first, u.wentBack = address, false
@@ -139,7 +158,7 @@ type uploadStream struct {
 // returns the coordinator's receipt or refusal. It ignores errors from Send, because gRPC reports
 // them again in the next Recv.
 func (s *uploadStream) run() (*choirv1.Outcome, error) {
-	asking := s.sent && s.Resumes
+	asking := s.sent && protocol.ResumableUploads.In(s.Protocol)
 	_ = s.stream.Send(&choirv1.UploadRequest{Body: &choirv1.UploadRequest_Header{
 		Header: &choirv1.UploadHeader{Key: s.Key, Update: s.Update[:], Size: s.size,
 			Envelope: s.digest[:], Resume: asking, Chain: s.signer.digest}}})

@@ -4750,11 +4750,13 @@ func (*UploadRequest_Header) isUploadRequest_Body() {}
 func (*UploadRequest_Chunk) isUploadRequest_Body() {}
 
 type UploadHeader struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Key      *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Update   []byte                 `protobuf:"bytes,2,opt,name=update,proto3" json:"update,omitempty"`     // the update digest
-	Size     uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`        // size of the envelope in bytes
-	Envelope []byte                 `protobuf:"bytes,5,opt,name=envelope,proto3" json:"envelope,omitempty"` // SHA-256 of the envelope; if set, the coordinator keeps a partial upload
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Key    *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Update []byte                 `protobuf:"bytes,2,opt,name=update,proto3" json:"update,omitempty"` // the update digest
+	Size   uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`    // size of the envelope in bytes
+	// 32 bytes that identify the ciphertext; before protocol 5, they must be its SHA-256. If set, the
+	// coordinator keeps a partial upload.
+	Envelope []byte `protobuf:"bytes,5,opt,name=envelope,proto3" json:"envelope,omitempty"`
 	// If true, the node waits for UploadReply.offset and then resumes the upload from that offset.
 	Resume bool `protobuf:"varint,6,opt,name=resume,proto3" json:"resume,omitempty"`
 	// Digest of a coordinator's certificate chain that the node has cached. The receipt may omit that
