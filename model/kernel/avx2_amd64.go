@@ -1164,6 +1164,16 @@ func panelTile6AVX2(dst *float32, dstStride int, a *float32, aRow int, b *float3
 //go:noescape
 func lstmGradAVX2(in []float32, out []float32, forget []float32, candidate []float32, tanhC []float32, lastC []float32, dh []float32, dc []float32)
 
+// quantiseRowAVX2 implements path.quantiseRow.
+//
+//go:noescape
+func quantiseRowAVX2(q []int8, x []float32) float32
+
+// rowInt8AVX2 implements path.rowInt8.
+//
+//go:noescape
+func rowInt8AVX2(dst []int32, a []int8, packed []int32)
+
 // tilesAVX2 is indexed by number of rows - 1, and by width in vectors: 1 (masked), 1,
 // 2 (the last one masked), 2, 4 and 8.
 var tilesAVX2 = [][6]tile{

@@ -6168,7 +6168,7 @@ TEXT ·axpyInt8AVX2(SB), NOSPLIT, $0-52
 	MOVQ         dst_base+0(FP), AX
 	MOVQ         q_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
-	SUBQ         $+8, DX
+	SUBQ         $+32, DX
 	JLT          rest383
 
 loop382:
@@ -6177,13 +6177,28 @@ loop382:
 	VMOVUPS     (AX), Y2
 	VFMADD231PS Y1, Y0, Y2
 	VMOVUPS     Y2, (AX)
-	ADDQ        $+32, AX
-	ADDQ        $+8, CX
-	SUBQ        $+8, DX
+	VPMOVSXBD   8(CX), Y1
+	VCVTDQ2PS   Y1, Y1
+	VMOVUPS     32(AX), Y2
+	VFMADD231PS Y1, Y0, Y2
+	VMOVUPS     Y2, 32(AX)
+	VPMOVSXBD   16(CX), Y1
+	VCVTDQ2PS   Y1, Y1
+	VMOVUPS     64(AX), Y2
+	VFMADD231PS Y1, Y0, Y2
+	VMOVUPS     Y2, 64(AX)
+	VPMOVSXBD   24(CX), Y1
+	VCVTDQ2PS   Y1, Y1
+	VMOVUPS     96(AX), Y2
+	VFMADD231PS Y1, Y0, Y2
+	VMOVUPS     Y2, 96(AX)
+	ADDQ        $+128, AX
+	ADDQ        $+32, CX
+	SUBQ        $+32, DX
 	JGE         loop382
 
 rest383:
-	ADDQ $+8, DX
+	ADDQ $+32, DX
 	JLE  done385
 
 tail384:
@@ -13832,5 +13847,159 @@ tail717:
 	JGT          tail717
 
 done718:
+	VZEROUPPER
+	RET
+
+// func quantiseRowAVX2(q []int8, x []float32) float32
+// Requires: AVX, AVX2
+TEXT ·quantiseRowAVX2(SB), NOSPLIT, $0-52
+	MOVQ         q_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         x_len+32(FP), DX
+	SUBQ         $+8, DX
+	VXORPS       Y0, Y0, Y0
+	VBROADCASTSS word7fffffffAVX2<>+0(SB), Y1
+	XORQ         BX, BX
+
+loop719:
+	VPAND        (CX)(BX*4), Y1, Y2
+	VPMAXSD      Y2, Y0, Y0
+	ADDQ         $+8, BX
+	CMPQ         BX, DX
+	JLT          loop719
+	VPAND        (CX)(DX*4), Y1, Y2
+	VPMAXSD      Y2, Y0, Y0
+	VEXTRACTF128 $0x01, Y0, X1
+	VPMAXSD      X1, X0, X0
+	VPSHUFD      $0x4e, X0, X1
+	VPMAXSD      X1, X0, X0
+	VPSHUFD      $0xb1, X0, X1
+	VPMAXSD      X1, X0, X0
+	VBROADCASTSS word3f800000AVX2<>+0(SB), Y1
+	VBROADCASTSS word42fe0000AVX2<>+0(SB), Y2
+	VDIVSS       X2, X0, X0
+	VDIVSS       X0, X1, X1
+	VBROADCASTSS X1, Y1
+	XORQ         BX, BX
+
+loop720:
+	VMULPS       (CX)(BX*4), Y1, Y2
+	VCVTPS2DQ    Y2, Y2
+	VEXTRACTI128 $0x01, Y2, X3
+	VPACKSSDW    X3, X2, X2
+	VPACKSSWB    X2, X2, X2
+	VMOVQ        X2, (AX)(BX*1)
+	ADDQ         $+8, BX
+	CMPQ         BX, DX
+	JLT          loop720
+	VMULPS       (CX)(DX*4), Y1, Y2
+	VCVTPS2DQ    Y2, Y2
+	VEXTRACTI128 $0x01, Y2, X1
+	VPACKSSDW    X1, X2, X2
+	VPACKSSWB    X2, X2, X2
+	VMOVQ        X2, (AX)(DX*1)
+	VMOVSS       X0, ret+48(FP)
+	VZEROUPPER
+	RET
+
+// func rowInt8AVX2(dst []int32, a []int8, packed []int32)
+// Requires: AVX, AVX2, CMOV
+TEXT ·rowInt8AVX2(SB), NOSPLIT, $0-72
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         dst_len+8(FP), CX
+	MOVQ         a_base+24(FP), DX
+	MOVQ         a_len+32(FP), BX
+	MOVQ         packed_base+48(FP), SI
+	ADDQ         DX, BX
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+
+whole721:
+	CMPQ   CX, $+16
+	JLT    fewer722
+	MOVQ   DX, DI
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+
+loop723:
+	VMOVUPS      64(SI), Y3
+	VMOVUPS      96(SI), Y4
+	VPBROADCASTD (DI), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y3, Y3
+	VPMADDUBSW   Y3, Y6, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y1, Y1
+	VPSIGNB      Y5, Y4, Y3
+	VPMADDUBSW   Y3, Y6, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         $0x40, SI
+	ADDQ         $0x04, DI
+	CMPQ         DI, BX
+	JNE          loop723
+	VMOVUPS      Y1, (AX)
+	ADDQ         $+32, AX
+	VMOVUPS      Y2, (AX)
+	ADDQ         $+32, AX
+	LEAQ         64(SI), SI
+	SUBQ         $+16, CX
+	JMP          whole721
+
+fewer722:
+whole724:
+	CMPQ   CX, $+8
+	JLT    fewer725
+	MOVQ   DX, DI
+	MOVQ   SI, R8
+	VXORPS Y1, Y1, Y1
+
+loop726:
+	VMOVUPS      64(R8), Y2
+	VPBROADCASTD (DI), Y3
+	VPABSB       Y3, Y4
+	VPSIGNB      Y3, Y2, Y2
+	VPMADDUBSW   Y2, Y4, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	ADDQ         $0x40, R8
+	ADDQ         $0x04, DI
+	CMPQ         DI, BX
+	JNE          loop726
+	VMOVUPS      Y1, (AX)
+	ADDQ         $+32, AX
+	ADDQ         $+32, SI
+	SUBQ         $+8, CX
+	JMP          whole724
+
+fewer725:
+	TESTQ   CX, CX
+	JEQ     done727
+	XORQ    R8, R8
+	MOVQ    $+8, DI
+	SUBQ    CX, DI
+	CMOVQLT R8, DI
+	LEAQ    signsAVX2<>+0(SB), CX
+	VMOVUPS (CX)(DI*4), Y1
+	MOVQ    DX, CX
+	MOVQ    SI, DX
+	VXORPS  Y2, Y2, Y2
+
+loop728:
+	VMOVUPS      64(DX), Y3
+	VPBROADCASTD (CX), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y3
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         $0x40, DX
+	ADDQ         $0x04, CX
+	CMPQ         CX, BX
+	JNE          loop728
+	VMASKMOVPS   Y2, Y1, (AX)
+	ADDQ         $+32, AX
+	ADDQ         $+32, SI
+
+done727:
 	VZEROUPPER
 	RET

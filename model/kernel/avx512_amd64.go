@@ -639,6 +639,11 @@ func strip2xAVX512(dst *float32, b *float32, list *float32, rows int)
 //go:noescape
 func strip1xAVX512(dst *float32, b *float32, list *float32, rows int)
 
+// quantiseRowAVX512 implements path.quantiseRow.
+//
+//go:noescape
+func quantiseRowAVX512(q []int8, x []float32) float32
+
 // tilesAVX512 is indexed by number of rows - 1, and by width in vectors: 1 (masked), 1,
 // 2 (the last one masked), 2, 4 and 8.
 var tilesAVX512 = [][6]tile{

@@ -13245,7 +13245,7 @@ TEXT ·axpyInt8AVX512(SB), NOSPLIT, $0-52
 	MOVQ         dst_base+0(FP), AX
 	MOVQ         q_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
-	SUBQ         $+16, DX
+	SUBQ         $+64, DX
 	JLT          rest711
 
 loop710:
@@ -13254,13 +13254,28 @@ loop710:
 	VMOVUPS     (AX), Z2
 	VFMADD231PS Z1, Z0, Z2
 	VMOVUPS     Z2, (AX)
-	ADDQ        $+64, AX
-	ADDQ        $+16, CX
-	SUBQ        $+16, DX
+	VPMOVSXBD   16(CX), Z1
+	VCVTDQ2PS   Z1, Z1
+	VMOVUPS     64(AX), Z2
+	VFMADD231PS Z1, Z0, Z2
+	VMOVUPS     Z2, 64(AX)
+	VPMOVSXBD   32(CX), Z1
+	VCVTDQ2PS   Z1, Z1
+	VMOVUPS     128(AX), Z2
+	VFMADD231PS Z1, Z0, Z2
+	VMOVUPS     Z2, 128(AX)
+	VPMOVSXBD   48(CX), Z1
+	VCVTDQ2PS   Z1, Z1
+	VMOVUPS     192(AX), Z2
+	VFMADD231PS Z1, Z0, Z2
+	VMOVUPS     Z2, 192(AX)
+	ADDQ        $+256, AX
+	ADDQ        $+64, CX
+	SUBQ        $+64, DX
 	JGE         loop710
 
 rest711:
-	ADDQ $+16, DX
+	ADDQ $+64, DX
 	JLE  done713
 
 tail712:
@@ -16089,5 +16104,53 @@ term837:
 done838:
 	DECQ BX
 	JNZ  row836
+	VZEROUPPER
+	RET
+
+// func quantiseRowAVX512(q []int8, x []float32) float32
+// Requires: AVX, AVX2, AVX512F
+TEXT ·quantiseRowAVX512(SB), NOSPLIT, $0-52
+	MOVQ         q_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         x_len+32(FP), DX
+	SUBQ         $+16, DX
+	VPXORD       Z0, Z0, Z0
+	VBROADCASTSS word7fffffffAVX512<>+0(SB), Z1
+	XORQ         BX, BX
+
+loop839:
+	VPANDD        (CX)(BX*4), Z1, Z2
+	VPMAXSD       Z2, Z0, Z0
+	ADDQ          $+16, BX
+	CMPQ          BX, DX
+	JLT           loop839
+	VPANDD        (CX)(DX*4), Z1, Z2
+	VPMAXSD       Z2, Z0, Z0
+	VEXTRACTF64X4 $0x01, Z0, Y1
+	VPMAXSD       Y1, Y0, Y0
+	VEXTRACTF128  $0x01, Y0, X1
+	VPMAXSD       X1, X0, X0
+	VPSHUFD       $0x4e, X0, X1
+	VPMAXSD       X1, X0, X0
+	VPSHUFD       $0xb1, X0, X1
+	VPMAXSD       X1, X0, X0
+	VBROADCASTSS  word3f800000AVX512<>+0(SB), Z1
+	VBROADCASTSS  word42fe0000AVX512<>+0(SB), Z2
+	VDIVSS        X2, X0, X0
+	VDIVSS        X0, X1, X1
+	VBROADCASTSS  X1, Z1
+	XORQ          BX, BX
+
+loop840:
+	VMULPS    (CX)(BX*4), Z1, Z2
+	VCVTPS2DQ Z2, Z2
+	VPMOVSDB  Z2, (AX)(BX*1)
+	ADDQ      $+16, BX
+	CMPQ      BX, DX
+	JLT       loop840
+	VMULPS    (CX)(DX*4), Z1, Z2
+	VCVTPS2DQ Z2, Z2
+	VPMOVSDB  Z2, (AX)(DX*1)
+	VMOVSS    X0, ret+48(FP)
 	VZEROUPPER
 	RET

@@ -53,17 +53,29 @@ func ProductInt8(dst []int32, a []int8, packed []int32, m, n, k int) {
 		clear(dst[:m*n])
 		return
 	}
-	p := int8Product{dst: dst, dstStride: n, a: a, packed: packed, m: m, n: n, k: k}
-	if packed[0]&1 == 0 {
-		p.inBands(Identity)
-		return
+	stride := Int8Stride(k)
+	switch {
+	case packed[0]&1 != 0:
+		// Some weight is -128. Only the pure Go loop for a single row multiplies it exactly.
+		for i := range m {
+			rowInt8Go(dst[i*n:][:n], a[i*stride:][:stride], packed)
+		}
+	case isSmallProduct(m, n, k):
+		productOfRow(dst, a, packed, n, k)
+	default:
+		int8Product{dst: dst, dstStride: n, a: a, packed: packed, m: m, n: n, k: k}.inBands(Identity)
 	}
-	// The lowest bit of packed[0] is set, which means that some weight is -128. Only the pure Go
-	// loop for a single row multiplies that value exactly, so process the rows one by one.
-	for i := range m {
-		p.dst, p.a, p.m = dst[i*n:], a[i*Int8Stride(k):], 1
-		productInt8Go(p)
-	}
+}
+
+// isSmallProduct reports whether a product has one row and so few weights that dividing it into
+// bands and tiles would take longer than the arithmetic.
+func isSmallProduct(m, n, k int) bool { return m == 1 && n*k <= 1<<13 }
+
+// productOfRow checks the lengths of the slices and computes ProductInt8 for one row.
+func productOfRow(dst []int32, a []int8, packed []int32, n, k int) {
+	stride := Int8Stride(k)
+	_, _, _ = dst[n-1], a[stride-1], packed[PackedInt8(n, k)-1]
+	active.rowInt8(dst[:n], a[:stride], packed)
 }
 
 // Int8Layer is a dense layer with int8 weights in [-127, 127]. It has 1 to 2^16 inputs.
@@ -82,6 +94,15 @@ func (l *Int8Layer) Apply(dst Matrix, a []int8, scales []float32, act Activation
 		return
 	}
 	sums := unsafe.Slice((*int32)(unsafe.Pointer(unsafe.SliceData(dst.Data))), len(dst.Data))
+	if n := l.Outputs; isSmallProduct(len(scales), n, l.Inputs) {
+		productOfRow(sums, a, l.Packed, n, l.Inputs)
+		row := dst.Data[:n]
+		active.rescale(row, sums[:n], l.Scales[:n], l.Bias[:n], scales[0])
+		if act != Identity {
+			Activate(row, row, act)
+		}
+		return
+	}
 	int8Product{dst: sums, dstStride: dst.Stride, a: a, packed: l.Packed, narrow: l.Narrow,
 		m: len(scales), n: l.Outputs, k: l.Inputs,
 		rowScales: scales, scales: l.Scales[:l.Outputs], bias: l.Bias[:l.Outputs]}.inBands(act)

@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -129,6 +130,68 @@ func TestProductInt8OfTheSmallestWeights(t *testing.T) {
 		ProductInt8(dst, slices.Repeat([]int8{-128}, m*Int8Stride(k)), packed, m, n, k)
 		if want := slices.Repeat([]int32{128 * 128 * k}, m*n); !slices.Equal(dst, want) {
 			t.Errorf("%v, want %v", dst, want)
+		}
+	})
+}
+
+// Single rows have their own kernels. The shapes cover every remainder of a panel, and both sides
+// of the limit in isSmallProduct.
+func TestSingleInt8RowIsExact(t *testing.T) {
+	onPaths(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(9, 9))
+		draw := func(n int, of ...int8) (x []int8) {
+			for range n {
+				x = append(x, of[rng.IntN(len(of))])
+			}
+			return x
+		}
+		for n := 1; n <= 50; n++ {
+			for i, k := range []int{1, 4, 7, 65, 299} {
+				a, weights := draw(Int8Stride(k), -128, 127, 0, 0, 0, -3), draw(n*k, -127, 127, 40, -1)
+				l := Int8Layer{k, n, make([]int32, PackedInt8(n, k)), random(rng, n), random(rng, n), false}
+				PackInt8(l.Packed, weights, n, k)
+				act := []Activation{Identity, ReLU, ReLU6, Tanh}[(n+i)%4]
+				if !appliesExactly(t, &l, weights, a, random(rng, 1), act) {
+					t.Fatalf("%d×%d with activation %d is wrong", n, k, act)
+				}
+			}
+		}
+	})
+}
+
+// The pure Go code keeps the sums of two outputs in one integer.
+func TestLargestSumsOfASingleRow(t *testing.T) {
+	const n, k = panelOutputs, 1 << 16
+	var weights []int8
+	var want []int32
+	for _, w := range slices.Repeat([]int8{127, 127, 127, -128, -128, 127, -128, -128}, 2) {
+		weights, want = append(weights, slices.Repeat([]int8{w}, k)...), append(want, -128*k*int32(w))
+	}
+	packed, dst := make([]int32, PackedInt8(n, k)), make([]int32, n)
+	PackInt8(packed, weights, n, k)
+	rowInt8Go(dst, slices.Repeat([]int8{-128}, k), packed)
+	if !slices.Equal(dst, want) {
+		t.Errorf("%v, want %v", dst, want)
+	}
+}
+
+func TestQuantiseRowAgreesWithSeparateKernels(t *testing.T) {
+	onPaths(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(10, 10))
+		for n := 1; n <= 70; n++ {
+			// With -254 as the largest magnitude, every odd value is a tie.
+			for _, special := range []float64{0, -254, math.MaxFloat32, math.Inf(-1), math.NaN()} {
+				x, want, got := make([]float32, n), make([]int8, n), newGuarded(n, 1, int8(77))
+				for i := range x {
+					x[i] = float32(rng.IntN(500) - 250)
+				}
+				x[rng.IntN(n)] = float32(special)
+				a, b := QuantiseRow(got.x, x), quantiseBy(want, x, MaxAbs(x)/127)
+				got.check(t, "QuantiseRow")
+				if cmp.Compare(a, b) != 0 || !slices.Equal(got.x, want) {
+					t.Fatalf("%v becomes %v × %v, want %v × %v", x, a, got.x, b, want)
+				}
+			}
 		}
 	})
 }

@@ -50,13 +50,25 @@ func Quantise(q []int8, x []float32, inverse float32) {
 // as x. It returns the row's scale; scale·q differs from x by at most scale/2. If the values are so
 // small that the scale would be subnormal, q is all zeros and the scale is 0. If a value is not
 // finite, the scale is NaN.
-func QuantiseRow(q []int8, x []float32) float32 { return quantiseBy(q, x, MaxAbs(x)/127) }
+func QuantiseRow(q []int8, x []float32) float32 {
+	if active.quantiseRow == nil || len(x) < active.width || len(x) > block || len(q) != len(x) {
+		return quantiseBy(q, x, MaxAbs(x)/127)
+	}
+	scale := active.quantiseRow(q, x)
+	if !isNormal(scale) {
+		return quantiseBy(q, x, scale)
+	}
+	return scale
+}
+
+// isNormal reports whether a scale is positive, finite and not subnormal.
+func isNormal(scale float32) bool { return scale >= smallestNormal && scale <= math.MaxFloat32 }
 
 // quantiseBy quantises x to int8 values with the given scale, writes them to q, and returns the
 // scale. If the scale is too small or not finite, it sets q to zeros and returns 0 or NaN,
 // respectively.
 func quantiseBy(q []int8, x []float32, scale float32) float32 {
-	if !(scale >= smallestNormal) || math.IsInf(float64(scale), 0) {
+	if !isNormal(scale) {
 		clear(q)
 		// The difference is 0 for a finite scale, and NaN for an infinite or NaN scale.
 		return scale - scale

@@ -109,6 +109,12 @@ type path struct {
 	productInt8     func(p int8Product)
 	rescalesInt8    bool // whether productInt8 can itself convert its sums to clamped float32 values
 	rescale         func(dst []float32, q []int32, scales, bias []float32, scale float32)
+	// quantiseRow is an optional kernel for QuantiseRow, for rows of at least `width` values. If it
+	// returns a scale that is not a normal number, q is undefined.
+	quantiseRow func(q []int8, x []float32) (scale float32)
+	// rowInt8 computes ProductInt8 for one row, whose length includes its padding. It has less
+	// overhead per call than productInt8.
+	rowInt8 func(dst []int32, a []int8, packed []int32)
 
 	exchange        func(tile, pairs []int32)
 	addRows         func(sum *[Lanes]int64, tile []int32)

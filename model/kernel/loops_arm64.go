@@ -16,7 +16,15 @@ func (p *path) setLoopsNEON() {
 	p.toFixed, p.toFixedRandomly, p.fromFixed = toFixedNEON, toFixedRandomlyNEON, fromFixedNEON
 	p.quantise, p.rescale = quantiseNEON, rescaleNEON
 	p.axpyInt8, p.productInt8 = axpyInt8NEON, productInt8NEON
+	p.quantiseRow, p.rowInt8 = nil, rowByPanelsNEON
 	p.addScaled, p.addScaledDouble = addScaledNEON, addScaledDoubleNEON
+}
+
+// rowByPanelsNEON implements path.rowInt8.
+func rowByPanelsNEON(dst []int32, a []int8, packed []int32) {
+	for j, at := 0, panelOutputs; j < len(dst); j, at = j+panelOutputs, at+panelWords(len(a)) {
+		rowInt8NEON(dst[j:min(j+panelOutputs, len(dst))], &a[0], &packed[at], 4*panelOutputs, len(a)/4)
+	}
 }
 
 // productInt8NEON computes an int8 matrix product with NEON. It multiplies all input rows by one

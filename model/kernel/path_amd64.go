@@ -81,9 +81,13 @@ var avx2 = &path{
 	},
 	axpyInt8: func(dst []float32, q []int8, a float32) {
 		whole := len(dst) &^ 7
-		axpyInt8AVX2(dst[:whole], q[:whole], a)
-		axpyInt8Go(dst[whole:], q[whole:], a)
+		if whole < len(dst) {
+			axpyInt8Go(dst[whole:], q[whole:], a)
+		}
+		axpyInt8AVX2(dst[:whole], q, a)
 	},
+	quantiseRow:  quantiseRowAVX2,
+	rowInt8:      rowInt8AVX2,
 	productInt8:  productInt8AVX2,
 	rescalesInt8: true,
 	rescale:      rescaleAVX2,
@@ -158,6 +162,8 @@ func avx512(vnni bool) *path {
 		fromFixed:       fromFixedAVX512,
 		quantise:        quantiseAVX512,
 		axpyInt8:        axpyInt8AVX512,
+		quantiseRow:     quantiseRowAVX512,
+		rowInt8:         rowInt8AVX2,
 		productInt8:     productInt8AVX2,
 		rescalesInt8:    true,
 		rescale:         rescaleAVX512,

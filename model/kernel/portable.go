@@ -43,6 +43,8 @@ var portable = &path{
 	fromFixed:       fromFixedGo,
 	quantise:        quantiseGo,
 	axpyInt8:        axpyInt8Go,
+	quantiseRow:     quantiseRowGo,
+	rowInt8:         rowInt8Go,
 	productInt8:     productInt8Go,
 	rescale:         rescaleGo,
 	exchange:        exchangeGo,

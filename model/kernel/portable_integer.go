@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"encoding/binary"
 	"math"
 	"math/bits"
 	"unsafe"
@@ -72,20 +73,39 @@ func quantiseGo(q []int8, x []float32, inverse float32) {
 	}
 }
 
+// quantiseRowGo needs no clamping, because a row's own scale keeps its values within ±127.
+func quantiseRowGo(q []int8, x []float32) float32 {
+	const magic = 0x1.8p23 // like roundingMagic, for float32
+	scale := maxAbsGo(x) / 127
+	q, inverse := q[:len(x)], 1/scale
+	for i, v := range x {
+		q[i] = int8(math.Float32bits(float32(v*inverse) + magic))
+	}
+	return scale
+}
+
 func axpyInt8Go(dst []float32, q []int8, a float32) {
 	q = q[:len(dst)]
-	for i, v := range q {
-		dst[i] += float32(a * float32(v))
+	i := 0
+	for ; i < len(q)-3; i += 4 {
+		d, v := dst[i:i+4:i+4], q[i:i+4:i+4]
+		d[0] += float32(a * float32(v[0]))
+		d[1] += float32(a * float32(v[1]))
+		d[2] += float32(a * float32(v[2]))
+		d[3] += float32(a * float32(v[3]))
+	}
+	for ; i < len(q); i++ {
+		dst[i] += float32(a * float32(q[i]))
 	}
 }
 
 func productInt8Go(p int8Product) {
 	stride := Int8Stride(p.k)
 	for j := 0; j < p.n; j += panelOutputs {
-		words, n := p.panel(j)[panelOutputs:], min(panelOutputs, p.n-j)
-		weights := unsafe.Slice((*int8)(unsafe.Pointer(unsafe.SliceData(words))), 4*len(words))
+		weights, n := panelWeights(p.panel(j)), min(panelOutputs, p.n-j)
 		i := 0
-		for ; i+3 <= p.m && bits.UintSize == 64; i += 3 {
+		// addThreeRows computes a whole panel, which is wasteful for one or two outputs.
+		for ; i+3 <= p.m && n > 2 && bits.UintSize == 64; i += 3 {
 			var sums [3][panelOutputs]int32
 			for l := 0; l < stride; l += sharedDepth {
 				x := p.a[i*stride+l:]
@@ -97,24 +117,80 @@ func productInt8Go(p int8Product) {
 			}
 		}
 		for ; i < p.m; i++ {
-			rowInt8Go(p.dst[i*p.dstStride+j:][:n], p.a[i*stride:][:stride], weights)
+			rowInt8Go(p.dst[i*p.dstStride+j:][:n], p.a[i*stride:][:stride], p.panel(j))
 		}
 	}
 }
 
-// rowInt8Go multiplies one input row by a panel of int8 weights. A panel holds the weights of
-// panelOutputs adjacent outputs.
-func rowInt8Go(dst []int32, x, weights []int8) {
-	var sums [panelOutputs]int32
-	for len(x) >= 4 && len(weights) >= 4*panelOutputs {
-		x0, x1, x2, x3 := int32(x[0]), int32(x[1]), int32(x[2]), int32(x[3])
-		w := (*[panelOutputs][4]int8)(unsafe.Pointer(&weights[0]))
-		for j := 0; j < panelOutputs && j < len(dst); j++ {
-			sums[j] += x0*int32(w[j][0]) + x1*int32(w[j][1]) + x2*int32(w[j][2]) + x3*int32(w[j][3])
+// panelWeights returns the weights of a panel (see PackInt8), without its correction terms.
+func panelWeights(panel []int32) []int8 {
+	words := panel[panelOutputs:]
+	return unsafe.Slice((*int8)(unsafe.Pointer(unsafe.SliceData(words))), 4*len(words))
+}
+
+func rowInt8Go(dst []int32, x []int8, packed []int32) {
+	for words := panelWords(len(x)); len(dst) > 0; packed = packed[words:] {
+		weights, n := panelWeights(packed[:words]), min(panelOutputs, len(dst))
+		if n > panelOutputs/2 && bits.UintSize == 64 {
+			rowByPairs(dst[:n], x, weights)
+		} else {
+			for j := range n {
+				dst[j] = dotColumn(x, weights[4*j:])
+			}
 		}
-		x, weights = x[4:], weights[4*panelOutputs:]
+		dst = dst[n:]
+	}
+}
+
+// dotColumn multiplies a row by the weights of one output of a panel, which start at weights[0].
+func dotColumn(x, weights []int8) (sum int32) {
+	for l := 0; l < len(x)-3; l += 4 {
+		v, w := x[l:l+4:l+4], weights[l*panelOutputs:l*panelOutputs+4:l*panelOutputs+4]
+		sum += int32(v[0])*int32(w[0]) + int32(v[1])*int32(w[1]) + int32(v[2])*int32(w[2]) +
+			int32(v[3])*int32(w[3])
+	}
+	return sum
+}
+
+// rowByPairs multiplies a row by the weights of a panel. It keeps the sums of two outputs in the
+// halves of an int64, so that one multiplication serves both.
+func rowByPairs(dst []int32, x, weights []int8) {
+	var pairs [panelOutputs / 2]int64
+	var total int64
+	for l := 0; l < len(x)-3; l += 4 {
+		x0, x1, x2, x3 := int64(x[l]), int64(x[l+1]), int64(x[l+2]), int64(x[l+3])
+		if x0|x1|x2|x3 != 0 { // one-hot inputs are mostly zeros
+			w := unsafe.Pointer(&weights[l*panelOutputs])
+			total += x0 + x1 + x2 + x3
+			addToPairs(&pairs, (*[panelOutputs / 2][8]byte)(w), x0, x1, x2, x3)
+		}
+	}
+	var sums [panelOutputs]int32
+	for j := range pairs {
+		v := pairs[j] - total*(128+128<<32)
+		// A negative lower half has borrowed from the upper half.
+		sums[2*j], sums[2*j+1] = int32(v), int32((v+1<<31)>>32)
 	}
 	copy(dst, sums[:])
+}
+
+// addToPairs multiplies four inputs by their weights, and adds the products to the sums of each
+// pair of outputs. It adds 128 to the weights, so that a mask can extract them. The function is not
+// inlined, so that its values stay in registers.
+//
+//go:noinline
+func addToPairs(sums *[panelOutputs / 2]int64, w *[panelOutputs / 2][8]byte, x0, x1, x2, x3 int64) {
+	products := func(w *[8]byte) int64 {
+		const mask = 0xff<<32 | 0xff
+		v := int64(binary.LittleEndian.Uint64(w[:]) ^ 0x8080808080808080)
+		return x0*(v&mask) + x1*(v>>8&mask) + x2*(v>>16&mask) + x3*(v>>24&mask)
+	}
+	for j := 0; j < len(sums)-3; j += 4 {
+		sums[j] += products(&w[j])
+		sums[j+1] += products(&w[j+1])
+		sums[j+2] += products(&w[j+2])
+		sums[j+3] += products(&w[j+3])
+	}
 }
 
 // sharedDepth is the number of int8 products that addThreeRows can sum without overflow. That

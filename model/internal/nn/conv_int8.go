@@ -13,11 +13,10 @@ type convInt8 struct {
 	// groupWeights holds one weight matrix for each group of a grouped convolution. A matrix's
 	// inputs are ordered by kernel row, column and channel, as in the image.
 	groupWeights []int8Matrix
-	bias         []float32
 }
 
 func (c *conv) int8(ts []flat.Int8Tensor) int8Layer {
-	q := &convInt8{conv: c, bias: ts[1].Floats}
+	q := &convInt8{conv: c}
 	filters, depth, seen := c.filters/c.groups, c.patchSize(), c.channels/c.groups
 	turned, taps := make([]int8, filters*depth), c.kernel*c.kernel
 	for g := range c.groups {
@@ -27,7 +26,8 @@ func (c *conv) int8(ts []flat.Int8Tensor) int8Layer {
 			copy(turned[(i-tap+tap%c.kernel*c.kernel+tap/c.kernel)*seen:][:seen], weights[i*seen:])
 		}
 		q.groupWeights = append(q.groupWeights, newInt8Matrix(flat.Int8Tensor{
-			Weights: turned, Scales: ts[0].Scales[g*filters:][:filters]}, depth, filters))
+			Weights: turned, Scales: ts[0].Scales[g*filters:][:filters]},
+			ts[1].Floats[g*filters:][:filters], depth, filters))
 	}
 	return q
 }
@@ -89,7 +89,7 @@ func (c *convInt8) convolveGroup(out []float32, group int, p *pass) {
 			c.windows(windows[:n*m.stride()], image, first)
 		}
 		m.multiply(out[first*c.filters+group*m.outputs:], c.filters, windows, p.work[:n],
-			c.bias[group*m.outputs:][:m.outputs], c.act, p.int32Work)
+			c.act, p.int32Work)
 	}
 }
 

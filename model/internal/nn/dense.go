@@ -120,11 +120,10 @@ func (d *dense) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 type denseInt8 struct {
 	*dense
 	weights int8Matrix
-	bias    []float32
 }
 
 func (d *dense) int8(ts []flat.Int8Tensor) int8Layer {
-	return &denseInt8{d, newInt8Matrix(ts[0], d.inputs, d.outputs), ts[1].Floats}
+	return &denseInt8{d, newInt8Matrix(ts[0], ts[1].Floats, d.inputs, d.outputs)}
 }
 
 // work returns how many floats of scratch space the layer needs. It needs one per input row, to
@@ -139,5 +138,5 @@ func (d *denseInt8) intWork(batch int) (bytes, words int) {
 func (d *denseInt8) forward(p *pass) {
 	rows := p.n * d.positions
 	quantiseRows(p.int8Work, d.weights.stride(), p.work[:rows], p.in[0], d.inputs)
-	d.weights.multiply(p.out, d.outputs, p.int8Work, p.work[:rows], d.bias, d.act, p.int32Work)
+	d.weights.multiply(p.out, d.outputs, p.int8Work, p.work[:rows], d.act, p.int32Work)
 }

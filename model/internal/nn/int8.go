@@ -49,13 +49,13 @@ const maxInt8Depth = 1 << 16
 // int8Matrix is a weight matrix, packed for int8 products.
 type int8Matrix struct {
 	inputs, outputs int
-	// parts holds the packed weights, split into blocks of at most maxInt8Depth inputs each.
-	parts  [][]int32
-	scales []float32
+	// parts holds the packed weights, split into blocks of at most maxInt8Depth inputs each. All
+	// parts have the same scales and bias.
+	parts []kernel.Int8Layer
 }
 
-func newInt8Matrix(t flat.Int8Tensor, inputs, outputs int) int8Matrix {
-	m := int8Matrix{inputs: inputs, outputs: outputs, scales: t.Scales}
+func newInt8Matrix(t flat.Int8Tensor, bias []float32, inputs, outputs int) int8Matrix {
+	m := int8Matrix{inputs: inputs, outputs: outputs}
 	for lo := 0; lo < inputs; lo += maxInt8Depth {
 		k := min(maxInt8Depth, inputs-lo)
 		weights := t.Weights
@@ -67,7 +67,8 @@ func newInt8Matrix(t flat.Int8Tensor, inputs, outputs int) int8Matrix {
 		}
 		packed := make([]int32, kernel.PackedInt8(outputs, k))
 		kernel.PackInt8(packed, weights, outputs, k)
-		m.parts = append(m.parts, packed)
+		m.parts = append(m.parts,
+			kernel.Int8Layer{Inputs: k, Outputs: outputs, Packed: packed, Scales: t.Scales, Bias: bias})
 	}
 	return m
 }
@@ -88,18 +89,16 @@ func (m *int8Matrix) sumsLen(rows int) int {
 // multiply computes out = act(x·W + bias) for the quantised rows x, each of which has its own
 // scale.
 func (m *int8Matrix) multiply(
-	out []float32, outStride int, x []int8, scales []float32, bias []float32, act kernel.Activation,
-	sums []int32,
+	out []float32, outStride int, x []int8, scales []float32, act kernel.Activation, sums []int32,
 ) {
+	l := &m.parts[0]
 	if len(m.parts) == 1 {
-		l := kernel.Int8Layer{Inputs: m.inputs, Outputs: m.outputs, Packed: m.parts[0], Scales: m.scales,
-			Bias: bias}
 		l.Apply(matrix(out, outStride), x, scales, act)
 		return
 	}
 	m.multiplyInParts(sums, x, len(scales))
 	for i, scale := range scales {
-		kernel.Rescale(out[i*outStride:][:m.outputs], sums[i*m.outputs:][:m.outputs], m.scales, bias,
+		kernel.Rescale(out[i*outStride:][:m.outputs], sums[i*m.outputs:][:m.outputs], l.Scales, l.Bias,
 			scale, act)
 	}
 }
@@ -111,10 +110,9 @@ func (m *int8Matrix) multiplyInParts(sums []int32, x []int8, rows int) {
 	for i := range rows {
 		sum := sums[i*m.outputs:][:m.outputs]
 		clear(sum)
-		for p, packed := range m.parts {
-			lo := p * maxInt8Depth
-			k := min(maxInt8Depth, m.inputs-lo)
-			kernel.ProductInt8(part, x[i*m.stride()+lo:][:kernel.Int8Stride(k)], packed, 1, m.outputs, k)
+		for p, l := range m.parts {
+			row := x[i*m.stride()+p*maxInt8Depth:][:kernel.Int8Stride(l.Inputs)]
+			kernel.ProductInt8(part, row, l.Packed, 1, m.outputs, l.Inputs)
 			for o, v := range part {
 				sum[o] += v
 			}

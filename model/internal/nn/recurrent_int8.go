@@ -17,8 +17,8 @@ func (r *recurrent) int8(ts []flat.Int8Tensor) int8Layer {
 	q := &recurrentInt8{recurrent: r}
 	for l := range r.depth {
 		p, own := r.part(l), ts[3*l:]
-		q.ih = append(q.ih, newInt8Matrix(own[0], p.inputs, p.inputCols))
-		q.hh = append(q.hh, newInt8Matrix(own[1], r.units, p.recurrentCols))
+		q.ih = append(q.ih, newInt8Matrix(own[0], own[2].Floats[:p.inputCols], p.inputs, p.inputCols))
+		q.hh = append(q.hh, newInt8Matrix(own[1], nil, r.units, p.recurrentCols))
 		q.bias = append(q.bias, own[2].Floats)
 	}
 	return q
@@ -42,7 +42,7 @@ func (q *recurrentInt8) inputProduct(p *pass, l int, sums, x []float32, rows int
 	wide, m := q.sums*q.units, &q.ih[l]
 	scales := p.work[len(p.work)-rows:]
 	quantiseRows(p.int8Work, m.stride(), scales, x, m.inputs)
-	m.multiply(sums, wide, p.int8Work, scales, q.bias[l][:m.outputs], kernel.Identity, p.int32Work)
+	m.multiply(sums, wide, p.int8Work, scales, kernel.Identity, p.int32Work)
 	q.setRecurrentBias(sums, q.bias[l], rows)
 }
 
@@ -50,11 +50,12 @@ func (q *recurrentInt8) recurrentProduct(p *pass, l int, sums, last []float32, r
 	wide, from, m := q.sums*q.units, q.cell.firstRecurrentGate*q.units, &q.hh[l]
 	scales := p.work[len(p.work)-rows:]
 	quantiseRows(p.int8Work, m.stride(), scales, last, m.inputs)
-	kernel.ProductInt8(p.int32Work[:rows*m.outputs], p.int8Work, m.parts[0], rows, m.outputs, m.inputs)
+	w := &m.parts[0]
+	kernel.ProductInt8(p.int32Work[:rows*m.outputs], p.int8Work, w.Packed, rows, m.outputs, m.inputs)
 	for i, scale := range scales {
 		row := sums[i*wide+from:][:m.outputs]
 		// Rescale overwrites its destination with the scaled product plus a bias. Pass the row's
 		// current sums as that bias, so that the product is added to them.
-		kernel.Rescale(row, p.int32Work[i*m.outputs:], m.scales, row, scale, kernel.Identity)
+		kernel.Rescale(row, p.int32Work[i*m.outputs:], w.Scales, row, scale, kernel.Identity)
 	}
 }

@@ -252,7 +252,7 @@ func (g *generator) bytesOfInts() {
 
 	g.begin("axpyInt8", "func(dst []float32, q []int8, a float32)", "computes dst += a·q.")
 	a := g.scalar("a")
-	g.along("dst q", narrow, 1, func(w *walk, _ int) {
+	g.along("dst q", narrow, 4, func(w *walk, _ int) {
 		q := g.vec()
 		if g.mask != nil && g.wide() {
 			g.VPMOVSXBD_Z(w.at("q"), g.mask, q)

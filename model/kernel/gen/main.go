@@ -46,6 +46,10 @@ func main() {
 		g.tilesNT()
 		g.panelTiles()
 		g.lstmGrad()
+		g.quantiseRow()
+		if !g.wide() {
+			g.rowInt8()
+		}
 		if err := g.write(os.Args[1]); err != nil {
 			build.LogError(log.Default(), err, 0)
 			log.Fatalf("cannot generate the %s assembly", g.name)
