@@ -87,15 +87,15 @@ func (d *demo) basketBaselines() []Training {
 	}
 }
 
-// measureBaskets evaluates a release as the nodes serve it, and times next-basket predictions.
-func (d *demo) measureBaskets(m *model.Model) (Training, Latency) {
+// measureBaskets evaluates a release as the nodes serve it, and returns the prediction to time.
+func (d *demo) measureBaskets(m *model.Model) (Training, timedCall) {
 	served := func(l *basket.Log) *basket.Recommender {
 		return predictor.NewRecommender(m, l, d.spec.Personalise)
 	}
 	rows := d.parts[0].Train
 	r := served(d.logOf(rows))
 	customer, _ := d.schema.Place("customer")
-	return d.basketMetrics("", "", d.evaluateLogs(d.parts, served)), timeCalls(func(i int) {
+	return d.basketMetrics("", "", d.evaluateLogs(d.parts, served)), func(i int) {
 		r.Recommend(basket.Query{Customer: rows[i%len(rows)][customer], K: basket.TopK})
-	})
+	}
 }

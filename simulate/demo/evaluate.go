@@ -132,6 +132,7 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 		return fmt.Errorf("get release: %w", err)
 	}
 	all := []datasets.Parts{poolRows(d.parts)}
+	var calls []timedCall
 	for _, v := range rel.Variants {
 		if !v.Published {
 			d.result.Problems = append(d.result.Problems,
@@ -149,19 +150,17 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 		if err := d.saveModel(d.spec.Model+"-"+v.Name+".safetensors", body); err != nil {
 			return err
 		}
-		evaluated, lat, err := d.measure(m, all)
+		evaluated, call, err := d.measure(m, all)
 		if err != nil {
 			return fmt.Errorf("evaluate variant %s: %w", v.Name, err)
 		}
 		score := evaluated.score()
 		found := DemoVariant{
-			Name: v.Name, Bytes: len(body), AUC: score.AUC, Accuracy: score.Accuracy, P50: lat.P50,
-			P99: lat.P99, Digest: fmt.Sprintf("%x", v.Blob), Figure: evaluated.Held[0],
+			Name: v.Name, Bytes: len(body), AUC: score.AUC, Accuracy: score.Accuracy,
+			Digest: fmt.Sprintf("%x", v.Blob), Figure: evaluated.Held[0],
 		}
 		d.result.Released = append(d.result.Released, found)
-		if v.Name != "student" {
-			d.result.Variants = append(d.result.Variants, found)
-		}
+		calls = append(calls, call)
 		if v.Name == "float32" {
 			evaluated.Key, evaluated.Name = "federated", "all nodes (federated)"
 			d.result.Trained = slices.Insert(d.result.Trained, 0, evaluated)
@@ -180,6 +179,14 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 			}
 		}
 	}
+	start := time.Now()
+	for i, lat := range timeCalls(func() time.Duration { return time.Since(start) }, calls) {
+		v := &d.result.Released[i]
+		v.P50, v.P99 = lat.P50, lat.P99
+		if v.Name != "student" {
+			d.result.Variants = append(d.result.Variants, *v)
+		}
+	}
 	var bytes, updates int64
 	for _, p := range d.result.Sent {
 		bytes, updates = bytes+p.Bytes, updates+int64(p.Updates)
@@ -188,14 +195,14 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 	return d.saveItemNames()
 }
 
-// measure returns a variant's metrics and latency on the pooled rows.
-func (d *demo) measure(m *model.Model, all []datasets.Parts) (Training, Latency, error) {
+// measure returns a variant's metrics on the pooled rows, and the prediction to time.
+func (d *demo) measure(m *model.Model, all []datasets.Parts) (Training, timedCall, error) {
 	if d.schema.Baskets {
-		evaluated, lat := d.measureBaskets(m)
-		return evaluated, lat, nil
+		evaluated, call := d.measureBaskets(m)
+		return evaluated, call, nil
 	}
 	evaluated, err := d.description.evaluate([]*model.Model{m}, all)
-	return evaluated, latency(m, all[0].Held), err
+	return evaluated, predictRow(m, all[0].Held), err
 }
 
 // histogramGap computes a model's primary metric on the given rows in two ways: exactly, and from
@@ -223,26 +230,41 @@ func histogramGap(m *model.Model, rows []schemas.Row) (float64, error) {
 // Latency holds the median and 99th percentile of prediction times, in microseconds.
 type Latency struct{ P50, P99 float64 }
 
-// latency times single predictions, including the computation of features, in this goroutine.
-func latency(m *model.Model, rows []schemas.Row) Latency {
+// timedCall makes the prediction for example i.
+type timedCall func(i int)
+
+// predictRow returns a call that computes the features of one row and predicts from them.
+func predictRow(m *model.Model, rows []schemas.Row) timedCall {
 	p := m.Predictor()
 	x, z := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
-	return timeCalls(func(i int) {
+	return func(i int) {
 		m.Statistics.Features(rows[i%len(rows)], x)
 		p.Predict(x, z)
-	})
+	}
 }
 
-func timeCalls(predict func(i int)) Latency {
-	times := make([]time.Duration, 0, 4000)
-	for i := range cap(times) + 200 {
-		start := time.Now()
-		predict(i)
-		if i >= 200 { // the first 200 predictions warm up the caches
-			times = append(times, time.Since(start))
+// timeCalls measures the latency of each call on the same examples, in this goroutine. The calls
+// take short turns, because a shared core can run at half its speed for many milliseconds. Each
+// turn starts with a few predictions that warm up the caches and are not timed.
+func timeCalls(now func() time.Duration, calls []timedCall) (latencies []Latency) {
+	const turns, perTurn, warmUp = 100, 50, 10
+	times := make([][]time.Duration, len(calls))
+	for turn := range turns {
+		for k := range calls {
+			c := (turn + k) % len(calls) // the first call of a turn loads the examples into the cache
+			for i := range perTurn {
+				start := now()
+				calls[c](turn*perTurn + i)
+				if i >= warmUp {
+					times[c] = append(times[c], now()-start)
+				}
+			}
 		}
 	}
-	return quantiles(times)
+	for _, own := range times {
+		latencies = append(latencies, quantiles(own))
+	}
+	return latencies
 }
 
 func quantiles(times []time.Duration) Latency {
