@@ -41,7 +41,7 @@ type Command struct {
 
 	Format string        `help:"Format of the data file: csv, jsonl or text. By default, csv and jsonl are detected; text must be specified." enum:"csv,jsonl,text," default:""`
 	Schema string        `help:"For a model file: the table's schema, whose column aliases and time zone are then applied to the data file." placeholder:"FILE" type:"path"`
-	Wait   time.Duration `help:"For a data file: how long to wait for the node and its model. Default: 15s for the node, 2m for its first model." placeholder:"DURATION"`
+	Wait   time.Duration `help:"How long to wait for the node and its model. Default for a data file: 15s for the node, 2m for its first model." placeholder:"DURATION"`
 	rowsfile.Flags
 
 	// node is the client for the node's prediction server. It is reused from one batch to the next.
@@ -103,13 +103,13 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	case at >= 0 && !strings.Contains(c.Values[at], "="):
 		return usererr.Usage(c.Values[at]+" cannot be combined with other inputs",
 			"score one file at a time, or pass KEY=VALUE for each input")
-	case c.Flags != rowsfile.Flags{} || c.Format != "" || c.Schema != "" || c.Wait != 0:
+	case c.Flags != rowsfile.Flags{} || c.Format != "" || c.Schema != "":
 		return usererr.Usage("flags for reading a data file were given, but no data file was named",
 			"pass the file: choir predict MODEL FILE")
 	case c.isModelFile():
 		return c.predictFromFile(t)
 	}
-	s, err := c.newClient()
+	s, err := c.awaitModel(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -157,6 +157,18 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		names.Display(response.ModelName), response.ModelVersion,
 		response.Parameters["variant"], response.Parameters["prediction_id"])
 	return err
+}
+
+// awaitModel returns a client for the node. With --wait, it first waits until the node serves the
+// model.
+func (c *Command) awaitModel(ctx context.Context, t *cli.Terminal) (*predictionClient, error) {
+	if c.Wait == 0 {
+		return c.newClient()
+	}
+	err := c.withRetry(ctx, t, func(node *predictionClient) error {
+		return node.call(ctx, http.MethodGet, c.modelPath(ctx, node), nil, new(struct{}))
+	})
+	return c.node, err
 }
 
 // modelPath returns the model's URL path on a node. The user may give either the model's name or
