@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -76,7 +77,7 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	if err != nil {
 		return printError(t.Err, err)
 	}
-	k, err := parser.Parse(joinNegativeValues(args))
+	k, err := parse(parser, joinNegativeValues(args))
 	if exited >= 0 {
 		return exited
 	}
@@ -97,6 +98,32 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 
 // nodeChooser is implemented by commands that act on one of the nodes on this machine.
 type nodeChooser interface{ ChooseNode(*cli.Terminal) error }
+
+// parse is like parser.Parse, but allows flags within a list of arguments, as in `a=1 -o json b=2`.
+// The parser ends a list at the first flag, so parse moves the later arguments in front of it.
+func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
+	k, err := parser.Parse(args)
+	refused, ok := errors.AsType[*kong.ParseError](err)
+	if !ok || refused.Context == nil {
+		return k, err
+	}
+	path := refused.Context.Path
+	list := slices.IndexFunc(path, func(p *kong.Path) bool {
+		return p.Positional != nil && p.Positional.IsSlice()
+	})
+	if list < 0 {
+		return k, err
+	}
+	flags, from := len(args)-len(path[list].Remainder()), len(args)-len(path[len(path)-1].Remainder())
+	to := from
+	for to < len(args) && !strings.HasPrefix(args[to], "-") {
+		to++
+	}
+	if flags >= from || from == to {
+		return k, err
+	}
+	return parse(parser, slices.Concat(args[:flags], args[from:to], args[flags:from], args[to:]))
+}
 
 // joinNegativeValues turns `--nodes -1` into `--nodes=-1`, because the parser would otherwise treat
 // -1 as a flag. This is safe because no flag name is a digit.
