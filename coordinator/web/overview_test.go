@@ -80,6 +80,14 @@ func TestOverviewComesFirst(t *testing.T) {
 	never(t, body, "<svg", "/jobs/")
 }
 
+func TestOverviewOfAModelThatNoNodeServes(t *testing.T) {
+	s := watchedSite(t)
+	s.overview.Models[0].Serving, s.overview.Models[0].Due = 0, 0
+	want(t, page(t, s, "/"), "<dd>no nodes</dd>")
+	s.overview.Devices = 40
+	want(t, page(t, s, "/"), "<dd>not tracked for devices</dd>")
+}
+
 func TestNodePage(t *testing.T) {
 	s := watchedSite(t)
 	body := page(t, s, "/nodes/n1")
