@@ -3,8 +3,6 @@ package training
 import (
 	"encoding/binary"
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"choir.example/internal/platform/shred"
@@ -92,21 +90,7 @@ func (w *Trainer) DestroyPersonal(job string) (err error) {
 // DropTaskState destroys every job's task.state before rows are hidden. Tasks that start before the
 // call to resume save none.
 func (c *StrategyState) DropTaskState() (resume func(), err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.hiding, c.staleTaskState = true, true
-	entries, err := os.ReadDir(c.dir)
-	if errors.Is(err, os.ErrNotExist) {
-		err = nil
-	}
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), string(erasablePart)) {
-			err = errors.Join(err, shred.File(filepath.Join(c.dir, e.Name())))
-		}
-	}
-	return func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.hiding = false
-	}, err
+	return c.drop(&c.hiding, &c.staleTaskState, func(name string) bool {
+		return strings.HasPrefix(name, string(erasablePart))
+	})
 }

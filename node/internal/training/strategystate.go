@@ -153,26 +153,36 @@ func (c *StrategyState) BeginTask() {
 //     reveal whether the erased customer had rows.
 //   - the tensors of personal models (see personalPart).
 func (c *StrategyState) DropAll() (resume func(), err error) {
+	return c.drop(&c.erasing, &c.stale, func(name string) bool {
+		if strings.HasPrefix(name, personalPart.file("")) || strings.HasPrefix(name, paidFile("")) ||
+			name[0] == '.' {
+			return false
+		}
+		state, _ := c.read(name) // a file that cannot be read is destroyed too
+		return !isNoised(state)
+	})
+}
+
+// drop sets two flags of c and destroys the matching files. Calling resume clears the first flag.
+func (c *StrategyState) drop(
+	active, stale *bool, matches func(name string) bool,
+) (resume func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.erasing, c.stale = true, true
+	*active, *stale = true, true
 	entries, err := os.ReadDir(c.dir)
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil
 	}
 	for _, e := range entries {
-		if name := e.Name(); !strings.HasPrefix(name, personalPart.file("")) &&
-			!strings.HasPrefix(name, paidFile("")) && name[0] != '.' {
-			// Keep only the state of private jobs. A file that cannot be read is destroyed too.
-			if state, _ := c.read(name); !isNoised(state) {
-				err = errors.Join(err, shred.File(filepath.Join(c.dir, name)))
-			}
+		if matches(e.Name()) {
+			err = errors.Join(err, shred.File(filepath.Join(c.dir, e.Name())))
 		}
 	}
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.erasing = false
+		*active = false
 	}, err
 }
 
