@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/raw"
 	"choir.example/model/kernel"
 )
 
@@ -143,7 +144,7 @@ func (c *payloadScanner) adds() bool { return c.into != nil && c.shapeErr == nil
 // of q[0] in the vector. If `narrow` is true, the values are known to be in range.
 func (c *payloadScanner) accumulate(q []int32, at int, narrow bool) {
 	c.check(q, at, narrow)
-	if c.adds() {
+	if c.adds() && !raw.IsZero(q) {
 		kernel.AddScaled(c.into.Vectors[c.vector][at:at+len(q)], q, c.factor)
 	}
 }

@@ -20,6 +20,8 @@ import (
 	"errors"
 	"math/bits"
 	"slices"
+
+	"choir.example/internal/encoding/raw"
 )
 
 // Block is the number of integers in each block of a vector. The last block may be shorter.
@@ -72,11 +74,11 @@ func Size[T int32 | int64](v []T) (n int) {
 }
 
 func appendBlock[T int32 | int64](dst []byte, v []T, s *scratch) []byte {
+	if raw.IsZero(v) {
+		return append(dst, 0)
+	}
 	n := splitRuns(v, s.runs[:], s.values[:])
 	dst = binary.AppendUvarint(dst, uint64(n))
-	if n == 0 {
-		return dst
-	}
 	dst = slices.Grow(dst, MaxEncodedLen[T](len(v))+8)
 	w := writer{buf: dst[:cap(dst)], offset: len(dst)}
 	w.list(s.runs[:n], s.nested[:])

@@ -79,7 +79,8 @@ func Read(b []byte) (*File, error) {
 
 // readHeader reads the metadata, and returns the description of each tensor.
 func (f *File) readHeader() (map[string]json.RawMessage, error) {
-	d := json.NewDecoder(bytes.NewReader(f.Header))
+	description, rest := cutDescription(f.Header)
+	d := json.NewDecoder(bytes.NewReader(rest))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return nil, cmp.Or(err, errors.New("expected a JSON object"))
 	}
@@ -108,6 +109,9 @@ func (f *File) readHeader() (map[string]json.RawMessage, error) {
 		if err := json.Unmarshal(text, &f.Metadata); err != nil {
 			return nil, fmt.Errorf("metadata: %w", err)
 		}
+	}
+	if description != "" {
+		f.Metadata[Key] = description
 	}
 	delete(heads, metadataKey)
 	return heads, nil

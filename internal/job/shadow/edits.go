@@ -66,8 +66,13 @@ const minCopyRun = 4
 // header, or of one tensor. It only compares bytes at the same offset, so it does not detect data
 // that has moved.
 func (e *editor) compare(old, next []byte) {
+	const block = 256 // number of bytes that are compared at once
 	n := min(len(old), len(next))
 	for at := 0; at < n; {
+		if at%block == 0 && at+block <= n && bytes.Equal(old[at:at+block], next[at:at+block]) {
+			at, e.unchanged = at+block, e.unchanged+block
+			continue
+		}
 		if old[at] == next[at] {
 			at, e.unchanged = at+1, e.unchanged+1
 			continue
