@@ -20,6 +20,7 @@ const module = "choir.example/"
 // base lists the packages that are independent of models, privacy and messages. Every layer except
 // proto may import them, and they import only each other.
 var base = []string{
+	"internal/argsort",
 	"internal/config",
 	"internal/data/dialects",
 	"internal/data/filedigest",
@@ -32,6 +33,7 @@ var base = []string{
 	"internal/job/family",
 	"internal/job/mechanism",
 	"internal/job/trainermetrics",
+	"internal/memo",
 	"internal/modelimport",
 	"internal/platform",
 	"internal/present/format",

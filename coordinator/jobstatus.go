@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"choir.example/coordinator/internal/rounds"
@@ -194,7 +195,7 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part attemptRange, now time
 		kept[r] = true
 	}
 	out.Earlier = uint64(part.from)
-	labelTask := jobspec.Task(j.MustSpec())
+	labelTask := sync.OnceValue(func() task.Task { return jobspec.Task(j.MustSpec()) })
 	for _, r := range j.Rounds[part.from:part.to] {
 		rs := &choirv1.RoundStatus{
 			Round: r.Number, Attempt: r.Attempt, Kind: r.Kind, State: r.Phase, Reason: r.Reason,
@@ -212,7 +213,7 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part attemptRange, now time
 			rs.Sum = r.Sum[:]
 		}
 		if len(r.Evaluation) > 0 && r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-			rs.Evaluation = evaluationStatus(labelTask, r.Evaluation[0])
+			rs.Evaluation = evaluationStatus(labelTask(), r.Evaluation[0])
 		}
 		out.Rounds = append(out.Rounds, rs)
 	}

@@ -122,7 +122,10 @@ func (t tallyLearner) serverUpdate(global []float32, _ [][]float32, c Counted) (
 	if s := c.Sum; s.Count == 0 || len(s.Vectors) != 1 || len(s.Vectors[0]) != t.Len() {
 		return nil, fmt.Errorf("combine: the sum is not a vector of %d counts", t.Len())
 	}
-	next := slices.Clone(global)
+	next := global
+	if !c.Spend {
+		next = slices.Clone(global)
+	}
 	t.Advance(next, c.Sum.Vectors[0])
 	return next, nil
 }

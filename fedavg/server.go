@@ -17,12 +17,13 @@ type Counted struct {
 	Seed    uint64  // random seed of the round, for randomised rules
 	Trusted *Update // the server's trusted update; required if Algorithm.Trusts is true
 	Round   uint64  // training round number, starting at 1
+	Spend   bool    // allows Combine to overwrite the global model, which can save a copy
 }
 
 // Combine performs the server step of a round. It computes the next model from the cohort's updates
-// and returns it in a new slice. The current global model is not modified. The server's state,
-// which initially comes from FirstState, is updated in place. Combine returns ErrServerDiverged if
-// a result is not finite.
+// and returns it in a new slice. The current global model is not modified, unless c.Spend is set.
+// The server's state, which initially comes from FirstState, is updated in place. Combine returns
+// ErrServerDiverged if a result is not finite.
 func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]float32, error) {
 	return a.learner(c.Round).serverUpdate(global, state, c)
 }

@@ -93,7 +93,7 @@ func (m *Model) check() error {
 	if m.Schema == nil || m.Statistics == nil {
 		return fmt.Errorf("the model has no schema or no statistics")
 	}
-	if m.Statistics.Schema().Digest() != m.Schema.Digest() {
+	if own := m.Statistics.Schema(); own != m.Schema && own.Digest() != m.Schema.Digest() {
 		return fmt.Errorf("the model's statistics belong to a different schema")
 	}
 	if got, want := m.Statistics.Schema().Inputs(), m.Schema.Inputs(); got != want {

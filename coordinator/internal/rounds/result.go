@@ -55,6 +55,8 @@ func (rs *Rounds) storeResult(
 		if m, err = rs.storeNextModel(ctx, j, p, r, all); err == nil {
 			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)
 		}
+	default:
+		p.lastModel.Store(nil)
 	}
 	return m, err
 }
@@ -99,7 +101,7 @@ func (rs *Rounds) storeNextModel(
 	// Summing the updates left large unused buffers. Return that memory to the operating system
 	// before loading the model.
 	memory.Release(4 * p.Network.Size())
-	global, err := rs.LoadModel(ctx, r.Model)
+	global, err := rs.takeModel(ctx, p, r.Model)
 	if err != nil {
 		return m, err
 	}
@@ -116,15 +118,19 @@ func (rs *Rounds) storeNextModel(
 	if r.Masks == nil {
 		all.steps = p.WithSteps(r.Steps).NextSteps(r.Number, all.sum)
 	}
-	if m.model, err = rs.storeModel(ctx, global); err != nil || len(kept) == 0 {
+	if m.model, err = rs.storeModel(ctx, global); err != nil {
 		return m, err
 	}
-	m.strategy, err = rs.StoreBlob(ctx, fedavg.EncodeState(kept))
+	p.keepModel(m.model, global)
+	if len(kept) > 0 {
+		m.strategy, err = rs.StoreBlob(ctx, fedavg.EncodeState(kept))
+	}
 	return m, err
 }
 
 // nextModel combines a round's updates into the next global model. `kept` is the state that the
-// strategy carries from round to round. nextModel modifies that state in place.
+// strategy carries from round to round. nextModel modifies that state in place, and may overwrite
+// `global`.
 func (rs *Rounds) nextModel(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, global []float32,
 	kept [][]float32,
@@ -142,7 +148,7 @@ func (rs *Rounds) nextModel(
 		a.Public = x
 	}
 	counted := fedavg.Counted{Sum: all.sum, Each: all.byNode, Fleet: int(r.Fleet), Seed: r.Seed,
-		Round: r.Number}
+		Round: r.Number, Spend: true}
 	if a.Trusts() {
 		x, y = p.rootDataset(x, y)
 		counted.Trusted, err = rs.trustedUpdate(ctx, &a, fedavg.Work{

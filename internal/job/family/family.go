@@ -10,6 +10,7 @@ package family
 import (
 	"math/rand/v2"
 
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/encoding/sparse"
 	"choir.example/internal/job/capability"
 )
@@ -33,8 +34,22 @@ type Family interface {
 // updates have space for the largest possible model, but most of that space is unused and is not
 // transmitted.
 type Growing interface {
+	Family
 	// TypicalBytes estimates the sizes of a model file during training and of an update.
 	TypicalBytes() (model, update int64)
+	// Refill validates the tensors of a model file, and overwrites params with them. `used` is the
+	// result of the previous call with these parameters, or nil. It tells Refill which values are
+	// still zero. After an error, the parameters are undefined.
+	Refill(params []float32, used []int, tensors []safetensors.Tensor) ([]int, error)
+}
+
+// Incremental is implemented by predictors that can continue from an earlier model's predictions.
+type Incremental interface {
+	Predictor
+	// WithCache returns a predictor with identical outputs, for one sequential pass over some
+	// examples. It is faster if the cache's previous pass had the same batches, and a model that this
+	// one extends. The cache takes four bytes per predicted output.
+	WithCache(cache *Cache) Predictor
 }
 
 // Coarsening is implemented by model families that can also be trained with smaller, less detailed

@@ -1,10 +1,11 @@
 package personal
 
 import (
-	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
+
+	"choir.example/internal/argsort"
 )
 
 // gradient holds the first and second derivative of the loss for one row, or their sums over
@@ -94,24 +95,28 @@ func (b *booster) next() tree {
 	share := maxTreeWork / float64(n*k*max(columns, 1))
 	sum, p := make([]gradient, k), make([]float32, k)
 	b.order = b.order[:0]
+	unsampled := n // the other rows fill the capacity of b.order from its end
 	for i, y := range b.rows.y {
 		if (b.isHeldOut == nil || !b.isHeldOut(i)) && (share >= 1 || b.rng.Float64() < share) {
 			b.order = append(b.order, int32(i))
 			b.label.gradients(b.gradients[i*k:][:k], b.margins[i*k:][:k], p, y)
 			addGradients(sum, b.gradients[i*k:])
+		} else {
+			unsampled--
+			b.order[:n][unsampled] = int32(i)
 		}
 	}
 	b.tree = tree{Nodes: make([]node, 1)}
 	b.grow(0, b.order, sum, b.histogram(b.order), b.depth)
-	for i := range n {
-		b.tree.add(b.margins[i*k:][:k], b.rows.bins(i))
+	for _, row := range b.order[len(b.order):n] {
+		b.tree.add(b.margins[int(row)*k:][:k], b.rows.bins(int(row)))
 	}
 	return tree{slices.Clone(b.tree.Nodes), slices.Clone(b.tree.Values)}
 }
 
 // grow builds the subtree whose root is b.tree.Nodes[at]. That node becomes a leaf if depth is 0 or
 // no split reduces the loss. `histogram` is nil if depth is 0. The caller must not use `histogram`
-// after the call.
+// after the call. grow adds the leaf values to the raw outputs of the given rows.
 func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth int) {
 	var best split
 	if depth > 0 {
@@ -119,8 +124,12 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 	}
 	if best.right == 0 {
 		b.tree.Nodes[at].Next = int32(len(b.tree.Values))
-		for _, s := range sum {
-			b.tree.Values = append(b.tree.Values, -learningRate*s.g/(s.h+b.penalty))
+		for k, s := range sum {
+			value := -learningRate * s.g / (s.h + b.penalty)
+			b.tree.Values = append(b.tree.Values, value)
+			for _, row := range rows {
+				b.margins[int(row)*len(sum)+k] += value
+			}
 		}
 		b.free(histogram)
 		return
@@ -149,11 +158,13 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 }
 
 // partition reorders rows in place and returns the rows of the left and the right child.
+//
+//go:noinline
 func (b *booster) partition(rows []int32, s split) [2][]int32 {
-	left, width := 0, b.rows.width
+	left, width, bins, right := 0, b.rows.width, b.rows.all[s.column:], s.right
 	for i, row := range rows {
 		rows[i], rows[left] = rows[left], row
-		left += int(^s.right >> (b.rows.all[int(row)*width+s.column] % binCount) & 1)
+		left += int(^right >> (bins[int(row)*width] % binCount) & 1)
 	}
 	return [2][]int32{rows[:left], rows[left:]}
 }
@@ -168,22 +179,33 @@ func (b *booster) histogram(rows []int32) (h []gradient) {
 	} else {
 		h = make([]gradient, len(b.used)*binCount*k)
 	}
+	// Most models have a single raw output. This special case for them is several times as fast.
+	if k == 1 {
+		for cached := range slices.Chunk(rows, 256) {
+			for j, c := range b.used {
+				b.addColumn((*[binCount]gradient)(h[j*binCount:]), cached, c)
+			}
+		}
+		return h
+	}
 	for _, row := range rows {
 		bins, s := b.rows.bins(int(row)), b.gradients[int(row)*k:][:k]
-		// Most models have a single raw output. This special case for them is three times as fast.
-		if k == 1 {
-			one := s[0]
-			for j, c := range b.used {
-				to := &h[j*binCount+int(bins[c])]
-				to.g, to.h = to.g+one.g, to.h+one.h
-			}
-			continue
-		}
 		for j, c := range b.used {
 			addGradients(h[(j*binCount+int(bins[c]))*k:][:k], s)
 		}
 	}
 	return h
+}
+
+// addColumn adds rows with a single raw output to the histogram of one column.
+//
+//go:noinline
+func (b *booster) addColumn(h *[binCount]gradient, rows []int32, column int) {
+	bins, width, gradients := b.rows.all[column:], b.rows.width, b.gradients
+	for _, row := range rows {
+		to, one := &h[bins[int(row)*width]%binCount], gradients[row]
+		to.g, to.h = to.g+one.g, to.h+one.h
+	}
 }
 
 func (b *booster) free(histogram []gradient) {
@@ -212,6 +234,10 @@ func (b *booster) bestSplit(histogram, sum []gradient) split {
 	// A split must beat the score of the unsplit node by more than a rounding error.
 	best.gain *= 1 + 1e-5
 	try := func(j int, h []gradient, order []uint8) {
+		if k == 1 {
+			b.trySingle(&best, b.used[j], h, order, sum[0])
+			return
+		}
 		clear(right)
 		var bins uint64
 		for _, bin := range order {
@@ -243,6 +269,21 @@ func (b *booster) bestSplit(histogram, sum []gradient) split {
 		}
 	}
 	return best
+}
+
+// trySingle moves the bins to the right child in the given order, and records each split that beats
+// the best one. It is the inner loop of bestSplit for a model with a single raw output.
+func (b *booster) trySingle(best *split, column int, h []gradient, order []uint8, sum gradient) {
+	var r gradient
+	var bins uint64
+	for _, bin := range order {
+		r, bins = gradient{r.g + h[bin].g, r.h + h[bin].h}, bins|1<<(bin%binCount)
+		l := gradient{sum.g - r.g, sum.h - r.h}
+		gain := r.g*r.g/(r.h+b.penalty) + l.g*l.g/(l.h+b.penalty)
+		if gain > best.gain && l.h >= minChildWeight && r.h >= minChildWeight {
+			best.column, best.right, best.gain, best.sum[0] = column, bins, gain, r
+		}
+	}
 }
 
 // gain returns the score of a split, which is higher the better the two children fit their rows. It
@@ -285,9 +326,8 @@ func (b *booster) byValue(order []uint8, h []gradient, bins int) []uint8 {
 			order, values[bin] = append(order, uint8(bin)), s.g/(s.h+b.penalty)
 		}
 	}
-	slices.SortFunc(order, func(a, b uint8) int {
-		return cmp.Or(cmp.Compare(values[a], values[b]), cmp.Compare(a, b))
-	})
+	var keys [binCount]uint64
+	argsort.Sort(order, values[:], keys[:])
 	return order
 }
 

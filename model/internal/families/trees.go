@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
@@ -85,8 +86,9 @@ func CheckTrees(l nn.LayerSpec) error {
 // training, and each round runs one step of it.
 type boostedTrees struct {
 	*trees.Ensemble
-	layer  nn.LayerSpec
-	coarse *trees.Ensemble
+	layer   nn.LayerSpec
+	coarse  *trees.Ensemble
+	tensors flat.Layout
 }
 
 func compileTrees(s nn.Spec) (*Compiled, error) {
@@ -96,14 +98,16 @@ func compileTrees(s nn.Spec) (*Compiled, error) {
 		return nil, s.LayerError(last, err)
 	}
 	exact := trees.New(shape)
-	f := boostedTrees{exact, s.Layers[last], exact.Coarse()}
+	f := boostedTrees{Ensemble: exact, layer: s.Layers[last], coarse: exact.Coarse()}
 	state, splits, leaves, sets := f.Sizes()
-	c, outputs := &Compiled{Family: f}, shape.Objective.Outputs()
+	c, outputs := &Compiled{}, shape.Objective.Outputs()
 	c.AddLast(s, []int{outputs}, int64(shape.Trees*(shape.Depth+outputs)),
 		flat.Tensor{Name: "state", Shape: []int{state}},
 		flat.Tensor{Name: "splits", Shape: []int{splits}, Grows: true},
 		flat.Tensor{Name: "leaves", Shape: []int{leaves}, Grows: true},
 		flat.Tensor{Name: "sets", Shape: []int{sets}, Grows: true})
+	f.tensors = c.Tensors
+	c.Family = f
 	return c, nil
 }
 
@@ -195,9 +199,18 @@ func (b boostedTrees) TypicalBytes() (model, update int64) {
 	return 4 * int64((splits+leaves)/b.Trees*min(b.Trees, 100)), int64(b.Len())
 }
 
+func (b boostedTrees) Refill(
+	params []float32, used []int, tensors []safetensors.Tensor,
+) ([]int, error) {
+	return b.tensors.Refill(params, used, tensors)
+}
+
 func (b boostedTrees) Tally(_, _ uint64) family.Tally { return b }
 
-func (b boostedTrees) Coarse() family.Family { return boostedTrees{b.coarse, b.layer, b.coarse} }
+func (b boostedTrees) Coarse() family.Family {
+	b.Ensemble = b.coarse
+	return b
+}
 
 func (b boostedTrees) Contribute(
 	params, x, y []float32, cache *family.Cache,
@@ -235,13 +248,31 @@ func (b boostedTrees) Predictor(params []float32) family.Predictor {
 	return treesPredictor{b.Ensemble, params}
 }
 
-// treesPredictor implements family.Predictor for boosted trees.
+// treesPredictor implements family.Incremental for boosted trees.
 type treesPredictor struct {
 	trees  *trees.Ensemble
 	params []float32
 }
 
 func (s treesPredictor) Predict(x, out []float32) { s.trees.Predict(s.params, x, out) }
+
+func (s treesPredictor) WithCache(cache *family.Cache) family.Predictor {
+	known, ok := family.LoadCache(cache).(*trees.Predictions)
+	if !ok || !known.MadeBy(s.trees) {
+		known = s.trees.NewPredictions()
+		family.StoreCache(cache, known)
+	}
+	known.Begin()
+	return cachingPredictor{known, s.params}
+}
+
+// cachingPredictor evaluates only the trees that were added since its previous pass.
+type cachingPredictor struct {
+	known  *trees.Predictions
+	params []float32
+}
+
+func (c cachingPredictor) Predict(x, out []float32) { c.known.Predict(c.params, x, out) }
 
 func (b boostedTrees) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
 	var params []float32

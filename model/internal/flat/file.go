@@ -66,6 +66,10 @@ func (l Layout) untransposed(params []float32, quantised []Int8Tensor) []safeten
 // TrimTrailingZeros returns x without its trailing zeros. It keeps at least one element, because
 // some readers reject empty tensors.
 func TrimTrailingZeros(x []float32) []float32 {
+	const block = 1024
+	for len(x) > block && raw.IsZero(x[len(x)-block:]) {
+		x = x[:len(x)-block]
+	}
 	for len(x) > 1 && math.Float32bits(x[len(x)-1]) == 0 {
 		x = x[:len(x)-1]
 	}
@@ -128,6 +132,32 @@ func (l Layout) FromFile(
 		}
 	}
 	return params, nil, nil
+}
+
+// Refill is like FromFile for a float32 file, but overwrites the parameters of an earlier file. It
+// returns the number of values that each tensor has in the file. `used` is that result for the
+// earlier file, or nil if it is unknown. After an error, the parameters are undefined.
+func (l Layout) Refill(params []float32, used []int, tensors []safetensors.Tensor) ([]int, error) {
+	if len(tensors) != len(l) {
+		return nil, fmt.Errorf("found %d tensors; expected %d", len(tensors), len(l))
+	}
+	if used == nil {
+		used = make([]int, len(l))
+		clear(params)
+	}
+	file := safetensors.ByName(tensors)
+	for i, t := range l {
+		if err := t.checkFile(file, false); err != nil {
+			return nil, err
+		}
+		if err := t.fromFile(params, file[t.Name].Body); err != nil {
+			return nil, fmt.Errorf("%s: %w", t.Name, err)
+		}
+		n := len(file[t.Name].Body) / 4
+		clear(params[t.Offset+n : t.Offset+max(n, used[i])])
+		used[i] = n
+	}
+	return used, nil
 }
 
 // isSparse reports whether the file stores the tensor in sparse form, with its zeros omitted.

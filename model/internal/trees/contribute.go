@@ -235,6 +235,10 @@ func (w *workspace) addLevel(e *Ensemble, level int, histograms []histogramLayou
 	}
 }
 
+// add adds each row's packed gradient and Hessian to one input's histograms. Inlining would leave
+// too few registers for the loop.
+//
+//go:noinline
 func add(sums []int64, width int, places []uint8, cells []uint16, pairs []int64) {
 	places, cells = places[:len(pairs)], cells[:len(pairs)]
 	for i, pair := range pairs {

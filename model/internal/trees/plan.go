@@ -138,6 +138,9 @@ func (g grouping) cell(bin int) int {
 	if bin < 2 {
 		return bin
 	}
+	if g.stride == 1 { // avoid the division
+		return min(bin+g.shift, g.last)
+	}
 	return min(2+(bin-2+g.shift)/g.stride, g.last)
 }
 

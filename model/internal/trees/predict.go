@@ -16,14 +16,15 @@ const minBatchRows = 4
 // an unknown input, the prediction is the average of both subtrees. Each subtree is weighted by its
 // fraction of the training rows.
 func (e *Ensemble) Predict(params, x, out []float32) {
-	e.sumTrees(params, x, out)
+	clear(out)
+	e.model(params).addTrees(0, x, out)
 	e.fromRelative(x, out)
 }
 
-func (e *Ensemble) sumTrees(params, x, out []float32) {
-	m, width := e.model(params), len(e.Inputs)
+// addTrees adds the outputs of the finished trees to `out`, starting at tree `first`.
+func (m *paramView) addTrees(first int, x, out []float32) {
+	e, width := m.Ensemble, len(m.Inputs)
 	var b *bitBatch
-	clear(out)
 	for len(out) >= e.outputs {
 		rows := min(len(out)/e.outputs, batchRows)
 		part, sums := x[:rows*width], out[:rows*e.outputs]
@@ -32,11 +33,11 @@ func (e *Ensemble) sumTrees(params, x, out []float32) {
 			b = e.batches.Get().(*bitBatch)
 		}
 		if b != nil && b.fill(e, part) < 0 {
-			b.predict(m, sums)
+			b.predict(m, first, sums)
 			continue
 		}
 		for i := range rows {
-			for tree := range m.numFinished() {
+			for tree, end := first, m.numFinished(); tree < end; tree++ {
 				m.walk(tree, 1, 1, part[i*width:][:width], sums[i*e.outputs:][:e.outputs])
 			}
 		}
@@ -85,9 +86,9 @@ type bitBatch struct {
 
 const batchRows = 64
 
-func (b *bitBatch) predict(m *paramView, out []float32) {
+func (b *bitBatch) predict(m *paramView, first int, out []float32) {
 	b.fillMasks(m.Ensemble)
-	for tree := range m.numFinished() {
+	for tree, end := first, m.numFinished(); tree < end; tree++ {
 		leafOf, leaves := &b.leafOf, m.leavesOf(tree)
 		b.route(m, m.splitsOf(tree))
 		if m.outputs == 1 {

@@ -102,7 +102,7 @@ func (r *Rows) countBinRanges(b binBlock) {
 
 // updateScores updates the cached outputs to include all finished trees of the model.
 func (r *Rows) updateScores(m *paramView, router *router) {
-	if r.trees > m.numFinished() || r.digestOf(m) != r.digest {
+	if r.isStale(m, r.seed) {
 		r.trees = 0
 		clear(r.outputs)
 		r.resetDescents()
@@ -123,7 +123,7 @@ func (r *Rows) updateScores(m *paramView, router *router) {
 		}
 	}
 	r.setWords = min(wordAt(m.state[setWordsIndex]), len(m.sets))
-	r.digest = r.digestOf(m)
+	r.digest = r.digestOf(m, r.seed)
 }
 
 // descent caches how far the rows have been routed down one tree.
@@ -157,11 +157,16 @@ func (r *Rows) nodeIndices(m *paramView, router *router, tree, level int) []uint
 	return d.places
 }
 
+// isStale reports whether the cached outputs come from other trees than the model's first ones.
+func (c *scoreCache) isStale(m *paramView, seed maphash.Seed) bool {
+	return c.trees > m.numFinished() || c.digestOf(m, seed) != c.digest
+}
+
 // digestOf returns a hash of the part of the model that the cached outputs depend on.
-func (r *Rows) digestOf(m *paramView) (digest uint64) {
-	for _, part := range [][]float32{m.splits[:r.trees*len(m.splitsOf(0))],
-		m.leaves[:r.trees*len(m.leavesOf(0))], m.sets[:r.setWords]} {
-		digest = 31*digest + maphash.Bytes(r.seed, raw.Bytes(part))
+func (c *scoreCache) digestOf(m *paramView, seed maphash.Seed) (digest uint64) {
+	for _, part := range [][]float32{m.splits[:c.trees*len(m.splitsOf(0))],
+		m.leaves[:c.trees*len(m.leavesOf(0))], m.sets[:c.setWords]} {
+		digest = 31*digest + maphash.Bytes(seed, raw.Bytes(part))
 	}
 	return digest
 }

@@ -1,9 +1,10 @@
 package trees
 
 import (
-	"cmp"
 	"math"
 	"slices"
+
+	"choir.example/internal/argsort"
 )
 
 // In the search for splits, the weight of a set of rows is the sum of their Hessians. A row's
@@ -39,6 +40,7 @@ type splitSearch struct {
 	all   sideSums
 	order []int
 	ratio []float64
+	keys  []uint64 // buffer for sorting
 }
 
 // sideSums holds the gradient and Hessian totals for one side of a split. It has one entry for each
@@ -80,9 +82,10 @@ func (s *splitSearch) load(h histogramLayout, level, place int) bool {
 		for _, c := range cells {
 			all = all.plus(c)
 		}
+		mean := all.g / all.h
 		for i, c := range cells {
 			if c.h > 0 {
-				cells[i].g -= float64(all.g / all.h * c.h)
+				cells[i].g -= float64(mean * c.h)
 			}
 		}
 		s.sums[k], s.all[k] = cells, gradSums{0, all.h}
@@ -177,8 +180,7 @@ func (s *splitSearch) bestSubset(h histogramLayout, limit float64) (best split, 
 				s.order, s.ratio[cell] = append(s.order, cell), c.g/(c.h+smoothing)
 			}
 		}
-		slices.SortFunc(s.order,
-			func(a, b int) int { return cmp.Or(cmp.Compare(s.ratio[a], s.ratio[b]), a-b) })
+		s.keys = argsort.Sort(s.order, s.ratio, s.keys)
 		var left sideSums
 		chance, cut := float64(categoryPenalty*float64(max(len(s.order)-2, 0))*s.noise), 0
 		for i, cell := range s.order {

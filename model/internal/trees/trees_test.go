@@ -64,11 +64,11 @@ var objectives = map[Objective]func([]float32, *rand.Rand) float64{
 // run holds a model that is being trained.
 type run struct {
 	*Ensemble
-	t      *testing.T
+	t      testing.TB
 	params []float32
 }
 
-func start(t *testing.T, o Objective, depth, trees int) *run {
+func start(t testing.TB, o Objective, depth, trees int) *run {
 	e := New(Shape{Inputs: defaults, Objective: o, Trees: trees, Depth: depth, Bins: 32, Rate: .2})
 	r := &run{e, t, make([]float32, e.ends[3])}
 	e.Init(r.params, 1)

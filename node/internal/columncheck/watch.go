@@ -25,6 +25,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/memo"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/store"
@@ -63,6 +64,26 @@ type Watch struct {
 	// federation's statistics arrive, the contribution is subtracted from them, and the map entry
 	// is deleted.
 	sent map[string][]int64
+
+	lastEncoded memo.Last[jobInputs, encodedInputs]
+}
+
+type jobInputs struct {
+	schema *schemas.Schema
+	stats  *schemas.Statistics // may be nil
+}
+
+type encodedInputs struct {
+	schema []byte
+	digest [32]byte // of the schema and the statistics; zero without statistics
+}
+
+func (in jobInputs) encode() encodedInputs {
+	e := encodedInputs{schema: in.schema.Encode()}
+	if in.stats != nil {
+		e.digest = sha256.Sum256(slices.Concat(e.schema, in.stats.Encode()))
+	}
+	return e
 }
 
 // trackedJob holds the state of the column checks for one job. If the job's statistics are
@@ -162,11 +183,10 @@ func (w *Watch) Follow(ctx context.Context, job Job, stats *schemas.Statistics) 
 // follow starts tracking a job and returns its entry. It returns nil if the job is already tracked
 // with the same statistics.
 func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
+	inputs := jobInputs{job.Schema, stats}
+	encoded := w.lastEncoded.Get(inputs, inputs.encode)
 	j := &trackedJob{Job: job.Name, Model: job.Model, Plain: !job.Masked && !job.Private,
-		Schema: job.Schema.Encode(), schema: job.Schema, Baskets: job.Baskets}
-	if stats != nil {
-		j.Digest = sha256.Sum256(slices.Concat(j.Schema, stats.Encode()))
-	}
+		Schema: encoded.schema, Digest: encoded.digest, schema: job.Schema, Baskets: job.Baskets}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := slices.IndexFunc(w.jobs, func(old *trackedJob) bool {

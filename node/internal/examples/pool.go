@@ -6,6 +6,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/family"
+	"choir.example/internal/memo"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/historycache"
 	"choir.example/node/store"
@@ -20,7 +22,8 @@ type Pool struct {
 	// Histories holds the indexes for history features. The prediction server shares them.
 	Histories *historycache.Cache
 
-	budget Budget
+	budget         Budget
+	lastConversion memo.Last[[2]*schemas.Schema, conversion]
 
 	// sem serialises calls to Claim. The first caller holds it while waiting for memory, and later
 	// callers queue behind it.
@@ -50,6 +53,10 @@ type tableCache struct {
 	// Some models, such as trees, keep training state for each example. `tallied` is true once the
 	// size of that state has been added to the `bytes` field.
 	tallied bool
+
+	// predictions caches a growing model's outputs for the validation rows.
+	predictions     family.Cache
+	predictionBytes int64 // its share of the `bytes` field
 
 	// order is the table's index by time. It is kept when the cached examples are dropped.
 	order *timeOrder
@@ -158,6 +165,7 @@ func (r *Reader) release() {
 	k := r.cache
 	k.key, k.sets, k.cache = "", map[store.Part]*exampleSet{}, fedavg.Cache{}
 	k.streamed, k.tallied = false, false
+	k.predictions, k.predictionBytes = family.Cache{}, 0
 	r.pool.mu.Lock()
 	defer r.pool.mu.Unlock()
 	k.bytes = 0

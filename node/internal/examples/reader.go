@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node/internal/historycache"
@@ -72,7 +73,22 @@ type Reader struct {
 type conversion struct {
 	digest    [32]byte       // digest of the target schema
 	terms     *schemas.Terms // nil if no conversion is needed
+	misfit    string         // why the rows cannot be converted, or ""
 	converted schemas.Row
+}
+
+// newConversion returns a conversion without its row buffer.
+func newConversion(from, to *schemas.Schema) conversion {
+	c := conversion{digest: to.Digest()}
+	// Identical schemas need no conversion, unless the model's inputs are texts. Older rows may
+	// store only hashes of their texts, and the conversion is needed to skip such rows.
+	if from.Digest() == c.digest && to.Inputs() != textvalue.Inputs {
+		return c
+	}
+	if c.misfit = store.Misfit(from, to); c.misfit == "" {
+		c.terms = schemas.NewTerms(from, to)
+	}
+	return c
 }
 
 // isLossy reports whether the conversion may skip rows.
@@ -86,6 +102,7 @@ type exampleSet struct {
 	// excluded from recommendations.
 	ownedItems [][]int32
 	rows       []schemas.Row
+	spareBytes int64 // unused part of the memory limit for validation examples
 }
 
 // reader returns a Reader for a new snapshot of a table. `room` is the Reader's memory limit in
@@ -110,18 +127,18 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 		minRows: maps.Clone(r.minRows), train: r.train, eval: r.eval, excludeTrained: r.excludeTrained,
 		since: r.since, arrived: r.arrived, coarse: r.coarse, order: r.order, seen: r.seen,
 		table: r.table, encoded: encodedColumns(schema), watched: r.watched}
-	other.digest = schema.Digest()
-	switch own := r.snapshot.Schema(); {
-	case own == nil:
+	own := r.snapshot.Schema()
+	if own == nil {
 		return nil, &ReadError{store.ErrNoSchema}
-	// Identical schemas need no conversion, unless the model's inputs are texts. Older rows may
-	// store only hashes of their texts, and the conversion is needed to skip such rows.
-	case own.Digest() == other.digest && schema.Inputs() != textvalue.Inputs:
-	case store.Misfit(own, schema) != "":
+	}
+	other.conversion = r.pool.lastConversion.Get([2]*schemas.Schema{own, schema},
+		func() conversion { return newConversion(own, schema) })
+	if other.misfit != "" {
 		return nil, &ReadError{fmt.Errorf("the table's rows do not match schema %s: %s",
-			schema.Name, store.Misfit(own, schema))}
-	default:
-		other.terms, other.converted = schemas.NewTerms(own, schema), make(schemas.Row, other.values)
+			schema.Name, other.misfit)}
+	}
+	if other.terms != nil {
+		other.converted = make(schemas.Row, other.values)
 	}
 	other.history = r.pool.Histories.Lookup(r.table, schema)
 	other.maturity = schemas.NewMaturity(r.snapshot.Schema())
@@ -308,6 +325,7 @@ func (r *Reader) Evaluate(
 			room, bytes = r.maxBytes/8, bytes+8*int64(r.snapshot.Count(store.Train))
 		}
 		if bytes > room {
+			p = r.incremental(p, 4*n*int64(outputs), room)
 			r.reserve(0, r.scanBytes())
 			err := s.each(true, func(rows []schemas.Row, has [][]int32) error {
 				sum.Add(task.EvaluateByBatch(judge, p, outputs, stats, rows, has...))
@@ -319,9 +337,25 @@ func (r *Reader) Evaluate(
 		if k.sets[store.Validation], err = s.matrix(stats, true); err != nil {
 			return sum, err
 		}
+		k.sets[store.Validation].spareBytes = room - bytes
 	}
 	v := k.sets[store.Validation]
+	p = r.incremental(p, 4*int64(len(v.y))*int64(outputs), v.spareBytes)
 	return task.Evaluate(judge, p, outputs, v.x, v.y, v.ownedItems...), nil
+}
+
+// incremental lets a predictor continue from the previous round's validation outputs, if it can do
+// so and their size in bytes is within the limit. Otherwise it returns p.
+func (r *Reader) incremental(p task.Predictor, bytes, limit int64) task.Predictor {
+	growing, ok := p.(family.Incremental)
+	if !ok || bytes > limit {
+		return p
+	}
+	if k := r.cache; bytes > k.predictionBytes {
+		r.reserve(bytes-k.predictionBytes, 0)
+		k.predictionBytes = bytes
+	}
+	return growing.WithCache(&r.cache.predictions)
 }
 
 // Validation passes the validation rows to the callback, one batch at a time. The callback also

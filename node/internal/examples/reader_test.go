@@ -13,6 +13,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -264,6 +265,41 @@ func TestTreesStream(t *testing.T) {
 			t.Fatalf("round %d: another update, from %T", round, w.Source)
 		}
 		l.advance(u, round)
+	}
+}
+
+// Validation outputs are cached only within the memory limit, and never change an evaluation.
+func TestTreesEvaluateIncrementally(t *testing.T) {
+	for room, cached := range map[int64]bool{plenty: true, 60_000: true, 20_000: false} {
+		l := lessonOf(t, sales(t, 300, 600),
+			fedavg.Settings{Architecture: model.Architecture{Name: "trees", Depth: 2, Trees: 20}})
+		measured, err := task.OfModel(
+			&model.Model{Network: l.Network, Schema: l.Schema, Statistics: l.stats})
+		check(t, err)
+		p, initial := poolOf(room), l.params
+		for round := uint64(1); round <= 10; round++ {
+			switch round {
+			case 4:
+				storetest.Import(t, l.table, store.Validation, "n,price,shelf,user,y\n1,1,1,1,a\n")
+			case 6:
+				_, err := l.table.Delete(l.table.List()[2].ID)
+				check(t, err)
+			case 8:
+				l.params = initial
+			}
+			l.advance(l.update(l.work(nil, round)), round)
+			r, predictor := l.reader(p), family.Of(l.Network.Family()).Predictor(l.params)
+			got, err := r.Evaluate(l.stats, measured, predictor, l.Network.Outputs())
+			check(t, err)
+			if want := l.evaluate(nil); !reflect.DeepEqual(got, want) {
+				t.Fatalf("round %d in %d bytes: got %v, want %v", round, room, got, want)
+			}
+			used := family.LoadCache(&r.cache.predictions) != nil
+			if used != cached || p.Bytes() > room/4 || cached && p.Bytes() < 600*3*4 {
+				t.Fatalf("round %d: cached is %v, with %d of %d bytes", round, used, p.Bytes(), room)
+			}
+			r.Close()
+		}
 	}
 }
 

@@ -108,7 +108,7 @@ func (builtinBackend) update(
 	ctx context.Context, client *fedavg.Client, work fedavg.Work,
 ) (*fedavg.Update, error) {
 	// Let training overwrite the global parameters, which saves a model-sized buffer. This is safe
-	// because each task decodes its own copy of the model.
+	// because each task decodes its own copy of a model that is trained by gradient descent.
 	work.Spend = true
 	return client.Update(ctx, work)
 }

@@ -53,6 +53,7 @@ type Slot struct {
 
 	client    *fedavg.Client
 	algorithm string // identifies the algorithm that the client was created for
+	last      lastModel
 }
 
 // Saturated returns how many coordinates of the last update were outside the range of the

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/predict/predictor"
@@ -143,7 +144,12 @@ func (w *Trainer) runValidation(
 		return e, err
 	}
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
-	e, err = w.rows.Evaluate(m.Statistics, measured, c.wrap(m, p), m.Network.Outputs())
+	used := c.wrap(m, p)
+	if f, ok := family.Of(s.Network.Family()).(family.Growing); ok && len(t.Candidates) == 0 {
+		// The model has the job's architecture, and probably extends that of the previous round.
+		used = f.Predictor(m.Params)
+	}
+	e, err = w.rows.Evaluate(m.Statistics, measured, used, m.Network.Outputs())
 	if !protocol.AllLabelKinds.In(t.Protocol) {
 		// The task uses an older protocol version, whose coordinators cannot decode the
 		// evaluation's task-specific sums.
@@ -158,7 +164,7 @@ func (w *Trainer) runValidation(
 func (w *Trainer) globalModel(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (*model.Model, error) {
-	m, err := w.fetchModel(ctx, t.Model, s.Schema, false)
+	m, err := w.fetchGlobal(ctx, t.Model, s)
 	switch {
 	case err != nil:
 		return nil, err
@@ -317,6 +323,29 @@ func (w *Trainer) fetchModel(
 	if err != nil {
 		return nil, err
 	}
+	return w.decodeModel(id, body, schema, older)
+}
+
+// fetchGlobal is like fetchModel for the model that a round starts from. The model is valid until
+// the task ends.
+func (w *Trainer) fetchGlobal(ctx context.Context, id []byte, s *ParsedJob) (*model.Model, error) {
+	body, err := w.fetch(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if m := w.slot.last.reload(s.key, body); m != nil {
+		return m, nil
+	}
+	m, err := w.decodeModel(id, body, s.Schema, false)
+	if err == nil {
+		w.slot.last.keep(s.key, body, m)
+	}
+	return m, err
+}
+
+func (w *Trainer) decodeModel(
+	id, body []byte, schema *schemas.Schema, older bool,
+) (*model.Model, error) {
 	m, err := model.DecodeAny(body)
 	if err != nil {
 		return nil, fmt.Errorf("model %x: %w", id, err)

@@ -164,6 +164,9 @@ func (w *Trainer) Work(
 		leave()
 		w.source, w.weightRows, w.file, w.unused = nil, 0, nil, masking.RowRange{}
 	}()
+	if t.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
+		w.slot.last = lastModel{}
+	}
 	var u *fedavg.Update
 	w.busy.Store(true)
 	bounded, cancel := s.spec.backend.withDeadline(ctx, t.Task)

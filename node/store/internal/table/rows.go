@@ -111,18 +111,36 @@ type rowCounts struct {
 // terms returns the converter from the table's schema to another schema. It returns nil if the
 // schemas are the same.
 func (t *Table) terms(sn *engine.Snapshot, schema *schemas.Schema) (*schemas.Terms, error) {
-	own := sn.State().Schema
-	switch {
-	case own == nil:
+	own, digest := sn.State().Schema, schema.Digest()
+	if own == nil {
 		return nil, engine.ErrNoSchema
-	case own.Digest() == schema.Digest():
-		return nil, nil
 	}
-	if why := Misfit(own, schema); why != "" {
+	c := t.lastConversion.Get(schemaPair{own, schema, digest}, func() (c conversion) {
+		if own.Digest() == digest {
+			return c
+		}
+		if c.misfit = Misfit(own, schema); c.misfit == "" {
+			c.terms = schemas.NewTerms(own, schema)
+		}
+		return c
+	})
+	if c.misfit != "" {
 		return nil, fmt.Errorf("%s holds rows that do not match schema %s: %s", t.Path(), schema.Name,
-			why)
+			c.misfit)
 	}
-	return schemas.NewTerms(own, schema), nil
+	return c.terms, nil
+}
+
+// schemaPair identifies a conversion. It includes the target's digest, because users of the public
+// API may modify their schema.
+type schemaPair struct {
+	from, to *schemas.Schema
+	digest   [32]byte
+}
+
+type conversion struct {
+	terms  *schemas.Terms // nil if the schemas are equal
+	misfit string         // why the rows cannot be converted, or ""
 }
 
 // RowsAs returns the rows of a split, converted to another schema. The table's schema must be

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"choir.example/internal/data/importlog"
+	"choir.example/internal/memo"
 	"choir.example/node/store/internal/engine"
 )
 
@@ -29,6 +30,8 @@ type Table struct {
 	// refusal records the most recent file that an import rejected. It is kept in memory, so that
 	// the rejection can be reported even if the import log could not be saved.
 	refusal atomic.Pointer[importlog.Refusal]
+
+	lastConversion memo.Last[schemaPair, conversion]
 }
 
 // New returns the Table stored in an open DB.

@@ -1,0 +1,31 @@
+package rounds
+
+import (
+	"slices"
+	"testing"
+
+	"choir.example/coordinator/state"
+	"choir.example/model"
+)
+
+func TestKeptModelIsUsedOnceAndOnlyForItsID(t *testing.T) {
+	withOpenRound(t, func(t *testing.T, l *testLeader, r *state.Round) {
+		p, kept := &ParsedJob{}, &model.Model{}
+		take := func() *model.Model {
+			m, err := l.takeModel(t.Context(), p, r.Model)
+			l.must(err)
+			return m
+		}
+		p.lastModel.Store(&storedModel{r.Model, kept})
+		if take() != kept {
+			t.Error("the kept model is not used")
+		}
+		if !slices.Equal(take().Params, l.params(r.Model)) {
+			t.Error("a repeated attempt does not load the file")
+		}
+		p.lastModel.Store(&storedModel{state.Digest{1}, kept})
+		if !slices.Equal(take().Params, l.params(r.Model)) {
+			t.Error("a round that starts from another model does not load the file")
+		}
+	})
+}
