@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync/atomic"
 )
 
 // LargeBytes is the size threshold for Release. After data of at least this size is used, such as a
@@ -34,11 +35,19 @@ func PaceGC() {
 	}
 }
 
+// allowedGarbage is process-wide, like the garbage collector that it configures.
+var allowedGarbage atomic.Uint64
+
+// AllowGarbage makes PaceGC let the heap grow by this many bytes between collections. It is
+// for processes without a memory budget that allocate on behalf of several machines.
+func AllowGarbage(bytes uint64) { allowedGarbage.Store(bytes) }
+
 func paceAfterCollection(percent int) {
 	runtime.AddCleanup(new(*int), func(was int) {
 		heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
 		metrics.Read(heap)
 		now := gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64())
+		now = max(now, int(100*allowedGarbage.Load()/max(heap[0].Value.Uint64(), 4<<20)))
 		if now < was-was/8 || now > was+was/8 || now == 100 && was != 100 {
 			// SetGCPercent briefly pauses all goroutines, so it is not called for small changes.
 			debug.SetGCPercent(now)

@@ -39,4 +39,8 @@ func TestPace(t *testing.T) {
 	becomes(func(percent uint64) bool { return percent < 15 })
 	runtime.KeepAlive(model)
 	becomes(func(percent uint64) bool { return percent == 100 })
+	AllowGarbage(1 << 30)
+	becomes(func(percent uint64) bool { return percent > 200 })
+	AllowGarbage(0)
+	becomes(func(percent uint64) bool { return percent == 100 })
 }

@@ -189,14 +189,15 @@ func (f *Fleet) hasRefused(name string) bool {
 func (f *Fleet) awaitPersonal(ctx context.Context) error {
 	isDue := func(p node.PersonalModel) bool { return p.Due }
 	for _, m := range f.Members {
-		for f.job.Spec.Personalise && !m.offline {
+		// A status is expensive, so poll less often as the wait grows.
+		for wait := 10 * time.Millisecond; f.job.Spec.Personalise && !m.offline; wait += wait / 4 {
 			// Status fails only if it cannot inspect the node's spool directory. That information
 			// is not needed here, so ignore the error.
 			s, _ := f.Node(m.Name).Status()
 			if !slices.ContainsFunc(s.Personal, isDue) {
 				break
 			}
-			if err := pause.For(ctx, 10*time.Millisecond); err != nil {
+			if err := pause.For(ctx, wait); err != nil {
 				return err
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
+	"choir.example/internal/platform/memory"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/replay"
 )
@@ -95,6 +96,8 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return err
 	}
+	// Each collection scans the heaps of all nodes and coordinators, so collect less often.
+	memory.AllowGarbage(128 << 20)
 	r, err := c.play(ctx, t, file, request)
 	if err != nil {
 		return err
