@@ -53,6 +53,7 @@ func (c operatorsService) WatchJob(
 	req *choirv1.GetJobRequest, stream choirv1.Operators_WatchJobServer,
 ) error {
 	var sent *state.Job
+	var sentAt time.Time
 	lastReported, due := "", false
 	tick := time.NewTicker(rounds.WaitReasonInterval)
 	defer tick.Stop()
@@ -67,7 +68,12 @@ func (c operatorsService) WatchJob(
 		if !ok {
 			return status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
 		}
-		if j != sent && !onlyCountsChanged(sent, j) || due {
+		// `wake` fires when a change that was held back is due.
+		var wake <-chan time.Time
+		if wait := progressInterval(sent, j) - time.Since(sentAt); j != sent && wait > 0 {
+			wake = time.After(wait)
+		}
+		if j != sent && wake == nil || due {
 			now := c.statuses(stream.Context(), s, j)[0]
 			if j != sent || now.Reason != lastReported || len(now.Slow) > 0 {
 				attempts := requestedAttempts(req, j)
@@ -85,13 +91,14 @@ func (c operatorsService) WatchJob(
 					return err
 				}
 			}
-			sent, lastReported, due = j, now.Reason, false
+			sent, sentAt, lastReported, due = j, time.Now(), now.Reason, false
 		}
 		if j.Ended() {
 			return nil
 		}
 		select {
 		case <-changed:
+		case <-wake:
 		case <-freshnessChanged:
 		case <-tick.C:
 			due = rounds.WaitsForNodes(j) || j.Active() != nil || j.Ending.Outcome == state.RunHeld ||
@@ -109,13 +116,16 @@ func (c operatorsService) WatchJob(
 // nodes.
 const largeCohort = 100
 
-// onlyCountsChanged reports whether WatchJob may ignore the change between two versions of a job.
-// It returns true if both versions have the same open attempt, and that attempt has a large cohort.
-// The versions can then differ only in how many updates have arrived.
-func onlyCountsChanged(was, now *state.Job) bool {
-	r := now.Active()
-	return was != nil && was.Attempts() == now.Attempts() && !now.Ended() && r != nil &&
-		r.Phase == state.PhaseOpen && r.Invited >= largeCohort
+// progressInterval returns how long after its last status WatchJob may hold back a change to a job.
+// Only changes during an attempt are held back, because a fast round makes several in milliseconds.
+func progressInterval(was, now *state.Job) time.Duration {
+	switch r := now.Active(); {
+	case was == nil || was.Attempts() != now.Attempts() || now.Ended() || r == nil:
+		return 0
+	case r.Phase == state.PhaseOpen && r.Invited >= largeCohort:
+		return rounds.WaitReasonInterval
+	}
+	return 100 * time.Millisecond
 }
 
 // attemptRange is the half-open range [from, to) of a job's attempts.

@@ -130,7 +130,7 @@ func TestWatchersGetWhatIsNew(t *testing.T) {
 			last = j
 		}
 		want := f.jobStatus("job")
-		if len(want.Rounds) < 13 || len(over) != len(want.Rounds) || sent > 5*len(want.Rounds) {
+		if len(want.Rounds) < 13 || len(over) != len(want.Rounds) || sent > 2*len(want.Rounds) {
 			t.Errorf("%d attempts of %d, sent %d times", len(over), len(want.Rounds), sent)
 		}
 		same := func(a, b *choirv1.RoundStatus) bool { // ignores whether a model has since been deleted

@@ -5,7 +5,6 @@ import (
 
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/encoding/entropy"
-	"choir.example/internal/encoding/raw"
 )
 
 // wireFormat describes how a payload encodes its integers. The zero value writes every integer in
@@ -146,9 +145,6 @@ func (f wireFormat) openValues(r *canon.Reader, maxN int) *intReader[int32] {
 			if err := entropy.DecodeFixed(block, body, f.bits); err != nil {
 				r.Fail("%v", err)
 			}
-		}
-		if raw.IsZero(block) { // common in histograms
-			return 0
 		}
 		return 1<<(entropy.Width(block)-1) - 1
 	}}

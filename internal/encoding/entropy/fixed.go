@@ -3,6 +3,8 @@ package entropy
 import (
 	"math/bits"
 	"slices"
+
+	"choir.example/internal/encoding/raw"
 )
 
 // Width returns the minimum number of bits that holds every value of v in two's complement.
@@ -10,11 +12,17 @@ func Width(v []int32) int {
 	// Bit i of `union` is set if any value has different bits at positions i and i-1. The highest
 	// set bit of `union` is therefore at the position of the widest value's sign bit.
 	var union uint32
-	for ; len(v) >= 4; v = v[4:] {
-		union |= uint32((v[0] ^ v[0]<<1) | (v[1] ^ v[1]<<1) | (v[2] ^ v[2]<<1) | (v[3] ^ v[3]<<1))
-	}
-	for _, x := range v {
-		union |= uint32(x ^ x<<1)
+	for part := range slices.Chunk(v, 1024) {
+		if raw.IsZero(part) { // common in histograms
+			continue
+		}
+		for ; len(part) >= 4; part = part[4:] {
+			a, b, c, d := part[0], part[1], part[2], part[3]
+			union |= uint32((a ^ a<<1) | (b ^ b<<1) | (c ^ c<<1) | (d ^ d<<1))
+		}
+		for _, x := range part {
+			union |= uint32(x ^ x<<1)
+		}
 	}
 	return bits.Len32(union | 1)
 }

@@ -121,16 +121,13 @@ func (j *Journal) closeFile() error {
 // add stores s in the in-memory list of sent updates. If the list already has an entry for the same
 // update, s replaces it.
 func (j *Journal) add(s Sent) {
-	same := func(o Sent) bool {
-		return o.Update == s.Update && o.Job == s.Job && o.Round == s.Round && o.Attempt == s.Attempt
-	}
-	if i := slices.IndexFunc(j.sent, same); i >= 0 {
+	if i := j.index(s.Job, s.Round, s.Attempt, s.Update); i >= 0 {
 		j.sent[i] = s
 		return
 	}
 	j.sent = append(j.sent, s)
 	if extra := len(j.sent) - maxSent; extra > 0 {
-		j.sent = slices.Delete(j.sent, 0, extra)
+		j.sent = j.sent[extra:]
 	}
 }
 
@@ -296,12 +293,21 @@ func (j *Journal) Has(key *choirv1.RoundKey) bool {
 	return ok
 }
 
+// index returns the position of an update in j.sent, or -1. It starts with the newest entry.
+func (j *Journal) index(job string, round uint64, attempt uint32, update string) int {
+	for i := len(j.sent) - 1; i >= 0; i-- {
+		s := &j.sent[i]
+		if s.Round == round && s.Attempt == attempt && s.Job == job && s.Update == update {
+			return i
+		}
+	}
+	return -1
+}
+
 func (j *Journal) find(job string, round uint64, attempt uint32, update string) (Sent, bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	i := slices.IndexFunc(j.sent, func(s Sent) bool {
-		return s.Update == update && s.Job == job && s.Round == round && s.Attempt == attempt
-	})
+	i := j.index(job, round, attempt, update)
 	if i < 0 {
 		return Sent{}, false
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/memo"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/audit"
@@ -55,6 +56,8 @@ type Outbox struct {
 	HasUnacked bool
 
 	deps Deps
+	// epochKeys caches the verification of each coordinator's key, which every task repeats.
+	epochKeys [7]memo.Last[signedEpochKey, bool]
 }
 
 // Open opens the spool and the journal in a node's directory. If durable is false, the spool is

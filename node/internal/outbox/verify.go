@@ -52,6 +52,18 @@ func saltOf(h fedavg.Header, privateKey []byte) [32]byte {
 	return [32]byte(mac.Sum(nil))
 }
 
+// signedEpochKey holds everything on which the validity of an epoch key's signature depends.
+type signedEpochKey struct {
+	signer, cluster, coordinator string
+	epoch                        uint64
+	recipient, signature         string
+}
+
+func (k signedEpochKey) isValid() bool {
+	return seal.VerifyEpochKey([]byte(k.signer), k.cluster, k.coordinator, k.epoch, k.recipient,
+		[]byte(k.signature))
+}
+
 // Recipients verifies the epoch keys in a task and returns the recipients to which an update must
 // be encrypted. Each key must be signed by a certified coordinator of this federation. Coordinators
 // that are not in the roster are skipped.
@@ -59,7 +71,7 @@ func (o *Outbox) Recipients(
 	cluster string, keys []*choirv1.EpochKey,
 ) ([]string, error) {
 	var out []string
-	for _, k := range keys {
+	for i, k := range keys {
 		who, err := o.deps.ID.Coordinator(k.Chain, o.deps.Now())
 		if errors.Is(err, identity.ErrNotListed) {
 			o.deps.Log.Warn("skipping a coordinator when encrypting the update",
@@ -74,7 +86,9 @@ func (o *Outbox) Recipients(
 				k.Coordinator, who.Role,
 				who.Name, seal.ErrRole)
 		}
-		if !seal.VerifyEpochKey(who.Key, cluster, k.Coordinator, k.Epoch, k.Recipient, k.Signature) {
+		signed := signedEpochKey{string(who.Key), cluster, k.Coordinator, k.Epoch, k.Recipient,
+			string(k.Signature)}
+		if !o.epochKeys[i%len(o.epochKeys)].Get(signed, signed.isValid) {
 			return nil, fmt.Errorf("epoch key of %s: %w", k.Coordinator, seal.ErrSignature)
 		}
 		out = append(out, k.Recipient)
