@@ -202,7 +202,7 @@ var contained = map[string][]string{
 	"golang.org/x/sys":               {"model/kernel", "privacy/seal", "internal/platform/...", "internal/encoding/blob"},
 	"golang.org/x/sys/cpu":           {"model/kernel", "internal/encoding/blob"},
 	"golang.org/x/time":              {"node/..."},
-	"golang.org/x/crypto":            {"privacy/seal", "privacy/secagg"},
+	"golang.org/x/crypto":            {"privacy/seal", "privacy/secagg", "coordinator/internal/intake"},
 	"gonum.org/v1/gonum":             {"model/kernel", "simulate", evalCore},
 	"github.com/alecthomas/kong":     {"cmd/choir", "cmd/choir/internal/commands/..."},
 	"github.com/schollz/progressbar": {"cmd/choir/internal/commands/...", "cmd/choir", "cmd/choir/internal/cli"},

@@ -1,13 +1,16 @@
 package intake
 
 import (
-	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 
 	"choir.example/internal/platform/osfile"
+
+	//lint:ignore SA1019 each key authenticates one file, as Poly1305 requires
+	"golang.org/x/crypto/poly1305"
 )
 
 // spooledEnvelope is a reference to the temporary file of a completely received envelope. The file
@@ -15,7 +18,12 @@ import (
 type spooledEnvelope struct {
 	spool *spool
 	part  *partialUpload
-	head  []byte // the first bytes of the file; the first read, which verifies the update, sets it
+
+	// The first read, which verifies the update, sets tag to the file's Poly1305 tag. Later reads must
+	// give the same tag. This is much faster than hashing the payload again, and as safe, because
+	// neither the key nor the tag leaves this process.
+	key [32]byte
+	tag []byte
 }
 
 // hold returns a reference to the uploaded envelope, which protects its file from being changed or
@@ -29,7 +37,9 @@ func (w *spoolWriter) hold() (*spooledEnvelope, error) {
 		return nil, w.lost
 	}
 	w.part.holders++
-	return &spooledEnvelope{spool: w.spool, part: w.part}, nil
+	e := &spooledEnvelope{spool: w.spool, part: w.part}
+	rand.Read(e.key[:])
+	return e, nil
 }
 
 func (e *spooledEnvelope) release() {
@@ -48,21 +58,27 @@ type SpoolError struct{ error }
 func (e *SpoolError) Error() string { return "read spooled update: " + e.error.Error() }
 func (e *SpoolError) Unwrap() error { return e.error }
 
-// read calls f with a reader for the envelope. If reading from disk fails, it returns a *SpoolError
-// instead of f's error.
+// read calls f with a reader for the envelope. If reading from disk fails or the file has changed,
+// it returns a *SpoolError instead of f's error.
 func (e *spooledEnvelope) read(f func(io.Reader) error) error {
 	file, err := osfile.Open(e.part.path)
 	if err != nil {
 		return &SpoolError{err}
 	}
 	defer file.Close() // The error from Close is ignored, because nothing was written to the file.
-	if err := e.checkHead(file); err != nil {
-		return &SpoolError{err}
-	}
 	r := &envelopeFile{file: file, left: e.size()}
-	err = f(r)
-	if r.err != nil {
+	mac := poly1305.New(&e.key)
+	if err = f(io.TeeReader(r, mac)); err == nil && r.left > 0 {
+		_, err = io.Copy(mac, r)
+	}
+	switch {
+	case r.err != nil:
 		return &SpoolError{r.err}
+	case r.left > 0: // f failed before the end
+	case e.tag == nil:
+		e.tag = mac.Sum(nil)
+	case !mac.Verify(e.tag):
+		return &SpoolError{errors.New("the file no longer matches the update that was verified")}
 	}
 	return err
 }
@@ -73,24 +89,6 @@ func (e *spooledEnvelope) copyTo(w io.Writer) error {
 		_, err := io.Copy(w, r)
 		return err
 	})
-}
-
-// headBytes covers the first recipient's ephemeral key and wrapped file key in an age header.
-const headBytes = 256
-
-// checkHead returns an error if the file does not start as it did when it was first read. The start
-// identifies the file key, with which decryption authenticates all other bytes.
-func (e *spooledEnvelope) checkHead(file *os.File) error {
-	head := make([]byte, min(e.size(), headBytes))
-	if _, err := file.ReadAt(head, 0); err != nil {
-		return err
-	}
-	if e.head == nil {
-		e.head = head
-	} else if !bytes.Equal(head, e.head) {
-		return errors.New("the file no longer matches the update that was verified")
-	}
-	return nil
 }
 
 // envelopeFile reads a file of known size and records any read error.

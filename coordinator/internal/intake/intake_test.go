@@ -271,8 +271,7 @@ func TestChangedSpoolIsTheDisksFault(t *testing.T) {
 		other, _ := in.seal("a", p.Encode())
 		damaged := slices.Clone(envelope)
 		damaged[len(damaged)-20] ^= 1
-		mixed := slices.Concat(envelope[:headBytes], other[headBytes:])
-		for _, content := range [][]byte{other, envelope[:100], envelope[:300], damaged, mixed} {
+		for _, content := range [][]byte{other, envelope[:100], damaged} {
 			in.must(os.WriteFile(in.files()[0], content, 0o600))
 			_, err := readAll(u)
 			if _, ok := errors.AsType[*SpoolError](err); !ok {

@@ -152,7 +152,8 @@ func (u *upload) open(
 	if verified, err = verify(envelope); err != nil {
 		envelope.release()
 	}
-	// The stored part of a resumed upload may be damaged, which is not the node's fault.
+	// The stored part of a resumed upload may be damaged, which is not the node's fault. A damaged
+	// header looks like a wrong recipient, so that too is rejected only after a complete resend.
 	refused, ok := errors.AsType[*RefusedError](err)
 	if resumed && ok && refused.Reason == audit.ReasonDecrypt {
 		return nil, status.Error(codes.DataLoss,

@@ -23,6 +23,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 	log, lastLogged := rs.Config.Log.With("job", job), ""
 	defer func() { rs.vectors.prune(rs.Replica.State()) }()
 	defer rs.preparations.forget(job)
+	defer rs.lastModels.Delete(job)
 	for ctx.Err() == nil {
 		j := rs.Replica.State().Jobs[job]
 		if !HasWork(j) {

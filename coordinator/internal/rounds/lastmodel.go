@@ -17,9 +17,9 @@ type storedModel struct {
 
 // keepModel takes ownership of a round's stored result, so that the next round need not decode it.
 // It keeps only small models that grow, because decoding them costs more than the rest of the step.
-func (p *ParsedJob) keepModel(id state.Digest, m *model.Model) {
+func (rs *Rounds) keepModel(p *ParsedJob, id state.Digest, m *model.Model) {
 	if shadow.IsAppendOnly(p.Algorithm) && 4*len(m.Params) < memory.LargeBytes {
-		p.lastModel.Store(&storedModel{id, m})
+		rs.lastModels.Store(p.spec.Name, storedModel{id, m})
 	}
 }
 
@@ -28,7 +28,8 @@ func (p *ParsedJob) keepModel(id state.Digest, m *model.Model) {
 func (rs *Rounds) takeModel(
 	ctx context.Context, p *ParsedJob, id state.Digest,
 ) (*model.Model, error) {
-	if last := p.lastModel.Swap(nil); last != nil && last.id == id {
+	kept, _ := rs.lastModels.LoadAndDelete(p.spec.Name)
+	if last, ok := kept.(storedModel); ok && last.id == id {
 		return last.model, nil
 	}
 	return rs.LoadModel(ctx, id)

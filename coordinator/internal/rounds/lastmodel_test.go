@@ -10,20 +10,22 @@ import (
 
 func TestKeptModelIsUsedOnceAndOnlyForItsID(t *testing.T) {
 	withOpenRound(t, func(t *testing.T, l *testLeader, r *state.Round) {
-		p, kept := &ParsedJob{}, &model.Model{}
+		p, err := l.ParsedJob(l.Replica.State().Jobs[testJob])
+		l.must(err)
+		kept := &model.Model{}
 		take := func() *model.Model {
 			m, err := l.takeModel(t.Context(), p, r.Model)
 			l.must(err)
 			return m
 		}
-		p.lastModel.Store(&storedModel{r.Model, kept})
+		l.lastModels.Store(testJob, storedModel{r.Model, kept})
 		if take() != kept {
 			t.Error("the kept model is not used")
 		}
 		if !slices.Equal(take().Params, l.params(r.Model)) {
 			t.Error("a repeated attempt does not load the file")
 		}
-		p.lastModel.Store(&storedModel{state.Digest{1}, kept})
+		l.lastModels.Store(testJob, storedModel{state.Digest{1}, kept})
 		if !slices.Equal(take().Params, l.params(r.Model)) {
 			t.Error("a round that starts from another model does not load the file")
 		}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -21,8 +20,6 @@ type ParsedJob struct {
 	// rootSize is the number of public rows on which the robust aggregation rule FLTrust trains its
 	// reference update. 0 means all rows.
 	rootSize int
-
-	lastModel atomic.Pointer[storedModel] // see keepModel
 }
 
 // ParsedJob returns the parsed specification of an existing job. The first call for a job may fetch

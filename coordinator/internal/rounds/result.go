@@ -56,7 +56,7 @@ func (rs *Rounds) storeResult(
 			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)
 		}
 	default:
-		p.lastModel.Store(nil)
+		rs.lastModels.Delete(job)
 	}
 	return m, err
 }
@@ -121,7 +121,7 @@ func (rs *Rounds) storeNextModel(
 	if m.model, err = rs.storeModel(ctx, global); err != nil {
 		return m, err
 	}
-	p.keepModel(m.model, global)
+	rs.keepModel(p, m.model, global)
 	if len(kept) > 0 {
 		m.strategy, err = rs.StoreBlob(ctx, fedavg.EncodeState(kept))
 	}

@@ -107,6 +107,8 @@ type Rounds struct {
 	// lastStored caches the digest of the most recently stored model's weights, which avoids
 	// reading the model file again.
 	lastStored atomic.Pointer[knownWeights]
+	// lastModels maps the names of running jobs to a storedModel; see keepModel.
+	lastModels sync.Map
 	// refusedValues maps a job to the reason why proposed values were not added before its last run.
 	refusedValues sync.Map
 	// progressed maps a device job to the time of its last progress, if that was after `started`.

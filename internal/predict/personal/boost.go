@@ -157,7 +157,8 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 	b.grow(first+1, parts[1], best.sum, histograms[1], depth-1)
 }
 
-// partition reorders rows in place and returns the rows of the left and the right child.
+// partition reorders rows in place and returns the rows of the left and the right child. Inlining
+// would leave too few registers for the loop.
 //
 //go:noinline
 func (b *booster) partition(rows []int32, s split) [2][]int32 {
@@ -197,7 +198,8 @@ func (b *booster) histogram(rows []int32) (h []gradient) {
 	return h
 }
 
-// addColumn adds rows with a single raw output to the histogram of one column.
+// addColumn adds rows with a single raw output to the histogram of one column. Like partition, it
+// is faster if it is not inlined.
 //
 //go:noinline
 func (b *booster) addColumn(h *[binCount]gradient, rows []int32, column int) {

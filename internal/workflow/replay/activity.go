@@ -190,7 +190,7 @@ func (f *Fleet) awaitPersonal(ctx context.Context) error {
 	isDue := func(p node.PersonalModel) bool { return p.Due }
 	for _, m := range f.Members {
 		// A status is expensive, so poll less often as the wait grows.
-		for wait := 10 * time.Millisecond; f.job.Spec.Personalise && !m.offline; wait += wait / 4 {
+		for wait := 10 * time.Millisecond; f.job.Spec.Personalise && !m.offline; {
 			// Status fails only if it cannot inspect the node's spool directory. That information
 			// is not needed here, so ignore the error.
 			s, _ := f.Node(m.Name).Status()
@@ -200,6 +200,7 @@ func (f *Fleet) awaitPersonal(ctx context.Context) error {
 			if err := pause.For(ctx, wait); err != nil {
 				return err
 			}
+			wait = min(wait+wait/4, 250*time.Millisecond)
 		}
 	}
 	return nil

@@ -108,7 +108,8 @@ func (builtinBackend) update(
 	ctx context.Context, client *fedavg.Client, work fedavg.Work,
 ) (*fedavg.Update, error) {
 	// Let training overwrite the global parameters, which saves a model-sized buffer. This is safe
-	// because each task decodes its own copy of a model that is trained by gradient descent.
+	// because each task decodes its own copy of a model that is trained by gradient descent. Trees
+	// reuse their parameters in the next task, but their training never writes to them.
 	work.Spend = true
 	return client.Update(ctx, work)
 }

@@ -145,7 +145,8 @@ func (w *Trainer) runValidation(
 	}
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
 	used := c.wrap(m, p)
-	if f, ok := family.Of(s.Network.Family()).(family.Growing); ok && len(t.Candidates) == 0 {
+	f, grows := family.Of(s.Network.Family()).(family.Growing)
+	if grows && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && c == nil {
 		// The model has the job's architecture, and probably extends that of the previous round.
 		used = f.Predictor(m.Params)
 	}
