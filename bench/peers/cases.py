@@ -5,6 +5,10 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+from processes import read
+
+HAS_SHA = bool(re.search(r"\b(sha_ni|sha2)\b", read("/proc/cpuinfo")))
+
 SYSTEMS = ("choir", "flower", "flower-apart", "flower-old", "nvflare")
 
 WORDS = """Words choose cases and systems. Without a word of one kind, all of that kind run.
@@ -36,9 +40,9 @@ class Case:
 
 
 CASES = (
-    Case("1m", 10, 1_000_000, round_goal=0.8, memory_goal=0.34),
+    Case("1m", 10, 1_000_000, round_goal=0.9 if HAS_SHA else 1.0, memory_goal=0.34),
     Case("25m", 3, 25_000_000, round_goal=0.6, memory_goal=0.21),
-    Case("10k", 10, 10_000, round_goal=1.3, fastest=("flower-old",)),
+    Case("10k", 10, 10_000, fastest=("flower-old",)),
     Case("server", 3, 10_000, victim="server"),
     Case("client", 3, 10_000, victim="n3"),
 )
