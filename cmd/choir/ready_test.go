@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // A probe's exit code shows whether a daemon is ready. If it is not, the output gives the reason.
@@ -61,4 +63,15 @@ func TestReadyProbe(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestReadyDoesNotWaitWithoutAHealthAddress(t *testing.T) {
+	config := written(t, "x1.yaml", "name: x1\ndir: x1\n")
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		_, errs, exit := choir(t, "node", "ready", "--wait", "1m", "--config", config)
+		if exit != 1 || !strings.Contains(errs, "no health address") || time.Since(start) > 0 {
+			t.Errorf("exit code %d after %v: %s", exit, time.Since(start), errs)
+		}
+	})
 }

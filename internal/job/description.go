@@ -64,7 +64,7 @@ type Description struct {
 	Wait time.Duration `yaml:"wait"`
 	// maximum attempts at a round before the job or run fails
 	MaxAttempts uint32 `yaml:"max_attempts"`
-	// random seed; the same seed gives the same model, except for the noise of differential privacy
+	// random seed; the same seed and name give the same model, except for privacy noise
 	Seed uint64 `yaml:"seed"`
 	// maximum number of training rounds that one node may participate in; 0 means no limit
 	BudgetRounds uint32    `yaml:"budget_rounds"`

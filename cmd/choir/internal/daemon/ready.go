@@ -38,6 +38,17 @@ It requests /readyz from the health address in the configuration, and exits with
 daemon is ready. Otherwise it prints the reason and exits with status 1. Add --wait in scripts that
 have just started the daemon.`
 
+// Await repeats Probe until it succeeds or the wait is over. It does not wait for a daemon that has
+// no health address.
+func (a AliveFlag) Await(
+	ctx context.Context, t *cli.Terminal, wait cli.WaitFlag, who, address string,
+) error {
+	if address == "" {
+		wait.Wait = 0
+	}
+	return wait.Retry(ctx, func() error { return a.Probe(ctx, t, who, address) })
+}
+
 // Probe queries the daemon's health address and prints the status. It returns an error if the
 // daemon is not ready or, with --alive, not alive.
 func (a AliveFlag) Probe(ctx context.Context, t *cli.Terminal, who, address string) error {

@@ -28,5 +28,5 @@ func (c *readyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	return c.Retry(ctx, func() error { return c.Probe(ctx, t, "node "+file.Name, file.Health) })
+	return c.Await(ctx, t, c.WaitFlag, "node "+file.Name, file.Health)
 }
