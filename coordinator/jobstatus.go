@@ -48,7 +48,7 @@ func (c operatorsService) GetJob(
 }
 
 // WatchJob streams a job's status until the job ends. It sends a new status whenever the job or its
-// reason for waiting changes.
+// reason for waiting changes, but combines the changes within a progressInterval.
 func (c operatorsService) WatchJob(
 	req *choirv1.GetJobRequest, stream choirv1.Operators_WatchJobServer,
 ) error {
@@ -73,7 +73,8 @@ func (c operatorsService) WatchJob(
 		if wait := progressInterval(sent, j) - time.Since(sentAt); j != sent && wait > 0 {
 			wake = time.After(wait)
 		}
-		if j != sent && wake == nil || due {
+		heldBack := wake != nil
+		if j != sent && !heldBack || due {
 			now := c.statuses(stream.Context(), s, j)[0]
 			if j != sent || now.Reason != lastReported || len(now.Slow) > 0 {
 				attempts := requestedAttempts(req, j)
@@ -111,9 +112,8 @@ func (c operatorsService) WatchJob(
 	}
 }
 
-// largeCohort is the cohort size at which WatchJob stops sending a new status for every committed
-// batch of updates. Building a status is expensive, because it queries all coordinators about all
-// nodes.
+// largeCohort is the cohort size at which WatchJob reports progress less often. Building a status
+// is expensive, because it queries all coordinators about all nodes.
 const largeCohort = 100
 
 // progressInterval returns how long after its last status WatchJob may hold back a change to a job.

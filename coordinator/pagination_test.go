@@ -152,3 +152,28 @@ func TestWatchersGetWhatIsNew(t *testing.T) {
 		}
 	})
 }
+
+func TestWatchersGetAHeldBackChange(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		n := f.enrol("a")[0]
+		f.submit(testJob(t, 1))
+		n.poll("c1")
+		watch, err := jobwatch.Open(f.ctx(), f.operators(), "job")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := watch.Recv(); err != nil {
+			t.Fatal(err)
+		}
+		start := time.Now()
+		pause := &choirv1.ControlJobRequest{Name: "job", Action: state.ActionPause}
+		if _, err := f.operators().ControlJob(f.ctx(), pause); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := watch.Recv(); err != nil || time.Since(start) != 100*time.Millisecond {
+			t.Errorf("the change arrived after %v: %v", time.Since(start), err)
+		}
+	})
+}

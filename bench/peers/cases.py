@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import re
 from dataclasses import dataclass
 
 from processes import read
 
-HAS_SHA = bool(re.search(r"\b(sha_ni|sha2)\b", read("/proc/cpuinfo")))
+GODEBUG = os.environ.get("GODEBUG", "")
+HAS_SHA = "cpu.sha=off" not in GODEBUG and bool(re.search(r"\b(sha_ni|sha2)\b", read("/proc/cpuinfo")))
 
 SYSTEMS = ("choir", "flower", "flower-apart", "flower-old", "nvflare")
 

@@ -36,6 +36,7 @@ class System(ABC):
             "HOME": str(self.dir),
             "TMPDIR": str(self.dir),
             "LANG": "C.UTF-8",
+            "GODEBUG": os.environ.get("GODEBUG", ""),
             "TRIAL": str(self.dir),
             "PARAMETERS": str(case.parameters),
             "OMP_NUM_THREADS": "1",

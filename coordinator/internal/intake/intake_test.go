@@ -277,6 +277,9 @@ func TestChangedSpoolIsTheDisksFault(t *testing.T) {
 			if _, ok := errors.AsType[*SpoolError](err); !ok {
 				t.Errorf("a file of %d bytes: %v", len(content), err)
 			}
+			if _, ok := errors.AsType[*SpoolError](u.WriteEnvelope(io.Discard)); !ok {
+				t.Errorf("a file of %d bytes was copied", len(content))
+			}
 		}
 	})
 }

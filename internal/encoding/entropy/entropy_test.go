@@ -245,3 +245,13 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestWidthSeesValuesBetweenZeros(t *testing.T) {
+	for _, at := range []int{0, 1023, 1024, 3000} {
+		v := make([]int32, 3001)
+		v[at] = 1 << 20
+		if got := Width(v); got != 22 {
+			t.Errorf("a value at %d: width %d, want 22", at, got)
+		}
+	}
+}

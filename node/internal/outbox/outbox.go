@@ -56,7 +56,8 @@ type Outbox struct {
 	HasUnacked bool
 
 	deps Deps
-	// epochKeys caches the verification of each coordinator's key, which every task repeats.
+	// epochKeys caches the verification of each coordinator's key, which every task repeats. In a
+	// cluster of more than seven, keys share slots and are verified again.
 	epochKeys [7]memo.Last[signedEpochKey, bool]
 }
 

@@ -195,6 +195,19 @@ func TestRecipientsAreVerified(t *testing.T) {
 			t.Errorf("%s: %v", name, to)
 		}
 	}
+	for _, alter := range []func(*choirv1.EpochKey){
+		func(k *choirv1.EpochKey) { k.Epoch++ },
+		func(k *choirv1.EpochKey) { k.Recipient += "x" },
+		func(k *choirv1.EpochKey) { k.Signature[0] ^= 1 },
+	} {
+		cached := []*choirv1.EpochKey{fedtest.EpochKey(t, cred, "test", "c1", nil)}
+		if _, err := o.Recipients("test", cached); err != nil {
+			t.Fatal(err)
+		}
+		alter(cached[0])
+		_, err := o.Recipients("test", cached)
+		nodetest.WantError(t, err, "epoch key of c1")
+	}
 	_, err := o.Recipients("test", nil)
 	nodetest.WantError(t, err, "has no usable epoch key")
 }
