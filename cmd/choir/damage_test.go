@@ -457,7 +457,7 @@ func (d *damagedShop) follow(message string) {
 		d.failf(ruleWorks, "no fix in: %s", message)
 	}
 	for _, step := range steps {
-		copied, command := step[3]+step[5], step[4]
+		copied, command := strings.TrimSuffix(step[3]+step[5], "."), step[4]
 		switch {
 		case step[1] != "":
 			d.must(errors.Join(os.Remove(step[1]), os.Remove(step[2])))

@@ -335,6 +335,10 @@ func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 	case told.VerifiedOnly && compares && told.Version != nil && *told.Version > served.Version &&
 		// likewise, for a release that a restore has lost
 		l.release(*told.Version).Version == 0 && l.restores > 0:
+	case told.VerifiedOnly && compares && told.Version != nil && *told.Version > served.Version &&
+		// likewise, for a release that was deleted after the node had verified it
+		told.State == "withdrawn" && l.release(*told.Version).Deleted &&
+		l.release(*told.Version).From == 0:
 	case len(l.releases) == 0 && l.restores > 0: // the restored federation has no model to show
 	case told.Version == nil || *told.Version != served.Version:
 		shown, _ := json.Marshal(told)
