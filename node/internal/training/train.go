@@ -337,6 +337,10 @@ func (w *Trainer) fetchGlobal(ctx context.Context, id []byte, s *ParsedJob) (*mo
 	if m := w.slot.last.reload(s.key, body); m != nil {
 		return m, nil
 	}
+	if len(body) >= memory.LargeBytes {
+		// decodeModel can free the file only if nothing uses it afterwards.
+		return w.decodeModel(id, body, s.Schema, false)
+	}
 	m, err := w.decodeModel(id, body, s.Schema, false)
 	if err == nil {
 		w.slot.last.keep(s.key, body, m)
