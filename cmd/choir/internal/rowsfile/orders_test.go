@@ -48,7 +48,7 @@ func webShop(first int) string {
 			text += fmt.Sprintf("#%d,%s,%s,%s,%s,%s,SKU-%d,%d,%s,%s\n", first+i,
 				onlyIf(k == 0, fmt.Sprintf("c%d@example.com", person)), onlyIf(k == 0, status),
 				onlyIf(k == 0, placedAt(i, 1+i%3)), onlyIf(k == 0, 20+r.IntN(280)), placedAt(i, 0), item,
-				5+item, onlyIf(k == 0 && i%17 == 0, placedAt(i, 30)), onlyIf(k == 0, 5100000000000+32768*i))
+				5+item, onlyIf(k == 0 && i%17 == 0, placedAt(i, 30)), onlyIf(k == 0, 5100000000000+32768*int64(i)))
 		}
 	}
 	return text
