@@ -15,15 +15,23 @@ type storedModel struct {
 	model *model.Model
 }
 
-// keepModel takes ownership of a round's stored result, so that the next round need not decode it.
-// It keeps only small models that grow, because decoding them costs more than the rest of the step.
-func (rs *Rounds) keepModel(p *ParsedJob, id state.Digest, m *model.Model) {
-	if shadow.IsAppendOnly(p.Algorithm) && 4*len(m.Params) < memory.LargeBytes {
+// storeAndKeep is like storeModel, but takes ownership of m, so that the next round need not decode
+// it. It keeps only small models that grow, whose decoding costs more than the rest of the step.
+func (rs *Rounds) storeAndKeep(
+	ctx context.Context, p *ParsedJob, m *model.Model,
+) (state.Digest, error) {
+	if !shadow.IsAppendOnly(p.Algorithm) || 4*len(m.Params) >= memory.LargeBytes {
+		// storeModel can free the parameters only if nothing uses them afterwards.
+		return rs.storeModel(ctx, m)
+	}
+	id, err := rs.storeModel(ctx, m)
+	if err == nil {
 		rs.lastModels.Store(p.spec.Name, storedModel{id, m})
 	}
+	return id, err
 }
 
-// takeModel is like LoadModel, but uses the model from keepModel if it has that ID. The caller may
+// takeModel is like LoadModel, but uses the kept model if it has that ID. The caller may
 // modify the result, so a repeated attempt loads the file.
 func (rs *Rounds) takeModel(
 	ctx context.Context, p *ParsedJob, id state.Digest,

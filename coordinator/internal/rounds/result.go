@@ -118,13 +118,10 @@ func (rs *Rounds) storeNextModel(
 	if r.Masks == nil {
 		all.steps = p.WithSteps(r.Steps).NextSteps(r.Number, all.sum)
 	}
-	if m.model, err = rs.storeModel(ctx, global); err != nil {
+	if m.model, err = rs.storeAndKeep(ctx, p, global); err != nil || len(kept) == 0 {
 		return m, err
 	}
-	rs.keepModel(p, m.model, global)
-	if len(kept) > 0 {
-		m.strategy, err = rs.StoreBlob(ctx, fedavg.EncodeState(kept))
-	}
+	m.strategy, err = rs.StoreBlob(ctx, fedavg.EncodeState(kept))
 	return m, err
 }
 

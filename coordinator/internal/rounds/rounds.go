@@ -107,7 +107,7 @@ type Rounds struct {
 	// lastStored caches the digest of the most recently stored model's weights, which avoids
 	// reading the model file again.
 	lastStored atomic.Pointer[knownWeights]
-	// lastModels maps the names of running jobs to a storedModel; see keepModel.
+	// lastModels maps the names of running jobs to a storedModel; see storeAndKeep.
 	lastModels sync.Map
 	// refusedValues maps a job to the reason why proposed values were not added before its last run.
 	refusedValues sync.Map
