@@ -94,8 +94,10 @@ func axpyInt8Go(dst []float32, q []int8, a float32) {
 		d[2] += float32(a * float32(v[2]))
 		d[3] += float32(a * float32(v[3]))
 	}
-	for ; i < len(q); i++ {
-		dst[i] += float32(a * float32(q[i]))
+	q = q[i:]
+	dst = dst[i:][:len(q)]
+	for j, v := range q {
+		dst[j] += float32(a * float32(v))
 	}
 }
 
@@ -160,7 +162,7 @@ func rowByPairs(dst []int32, x, weights []int8) {
 	for l := 0; l < len(x)-3; l += 4 {
 		x0, x1, x2, x3 := int64(x[l]), int64(x[l+1]), int64(x[l+2]), int64(x[l+3])
 		if x0|x1|x2|x3 != 0 { // one-hot inputs are mostly zeros
-			w := unsafe.Pointer(&weights[l*panelOutputs])
+			w := unsafe.Pointer((*[4 * panelOutputs]int8)(weights[l*panelOutputs:]))
 			total += x0 + x1 + x2 + x3
 			addToPairs(&pairs, (*[panelOutputs / 2][8]byte)(w), x0, x1, x2, x3)
 		}
