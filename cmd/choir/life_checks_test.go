@@ -329,6 +329,8 @@ func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 	served := l.serving(s)
 	r, compares := l.release(served.Version), len(s.judged()) >= 3
 	switch {
+	case r.Version > 0 && !strings.Contains(fmt.Sprint(r.Variants), served.Digest):
+		l.failf(ruleServes, "%s serves another file than those of release %d", s.name, r.Version)
 	case told.VerifiedOnly && compares && told.Version != nil && *told.Version == told.Due &&
 		// the node hides that it kept a better model
 		served.Version < told.Due && l.release(told.Due).From == 0:
@@ -338,13 +340,11 @@ func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 	case told.VerifiedOnly && compares && told.Version != nil && *told.Version > served.Version &&
 		// likewise, for a release that was deleted after the node had verified it
 		told.State == "withdrawn" && l.release(*told.Version).Deleted &&
-		l.release(*told.Version).From == 0:
+		l.release(*told.Version).From == 0 && *told.Version > told.Due:
 	case len(l.releases) == 0 && l.restores > 0: // the restored federation has no model to show
 	case told.Version == nil || *told.Version != served.Version:
 		shown, _ := json.Marshal(told)
 		l.failf(ruleServes, "%s serves release %d, and is shown as %s", s.name, served.Version, shown)
-	case r.Version > 0 && !strings.Contains(fmt.Sprint(r.Variants), served.Digest):
-		l.failf(ruleServes, "%s serves another file than those of release %d", s.name, r.Version)
 	case served.Version == told.Due:
 	case strings.Contains(told.Reason, "lost when a backup was restored") && l.restores > 0:
 	case served.Version > told.Due && told.State == "withdrawn" && !r.isLive():

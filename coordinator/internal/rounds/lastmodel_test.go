@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 )
 
@@ -28,6 +31,34 @@ func TestKeptModelIsUsedOnceAndOnlyForItsID(t *testing.T) {
 		l.lastModels.Store(testJob, storedModel{state.Digest{1}, kept})
 		if !slices.Equal(take().Params, l.params(r.Model)) {
 			t.Error("a round that starts from another model does not load the file")
+		}
+	})
+}
+
+func TestOnlyGrowingModelsAreKept(t *testing.T) {
+	withLeader(t, "a b c", func(t *testing.T, l *testLeader) {
+		schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
+			{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean","required":true}]}`))
+		l.must(err)
+		for name, want := range map[string]bool{"trees": true, "logistic": false} {
+			spec := l.trainingJob(1, fedavg.Settings{})
+			settings := fedavg.Settings{Architecture: model.Architecture{Name: name}}
+			algorithm, err := jobspec.Encode(&settings)
+			l.must(err)
+			spec.Examples, spec.Schema, spec.Algorithm = nil, schema.Encode(), algorithm
+			p, err := ParseJob(spec, &l.Config)
+			l.must(err)
+			sums := schemas.Collect(p.Schema, []schemas.Row{{.25, 0}, {.5, 1}})
+			statistics, err := schemas.NewStatistics(p.Schema, sums)
+			l.must(err)
+			stored := p.firstModel(statistics, nil)
+			id, err := l.storeAndKeep(t.Context(), p, stored)
+			l.must(err)
+			taken, err := l.takeModel(t.Context(), p, id)
+			l.must(err)
+			if got := taken == stored; got != want {
+				t.Errorf("%s: kept is %t, want %t", name, got, want)
+			}
 		}
 	})
 }
