@@ -37,9 +37,7 @@ func TestKeptModelIsUsedOnceAndOnlyForItsID(t *testing.T) {
 
 func TestOnlyGrowingModelsAreKept(t *testing.T) {
 	withLeader(t, "a b c", func(t *testing.T, l *testLeader) {
-		schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
-			{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean","required":true}]}`))
-		l.must(err)
+		schema := l.toySchema()
 		for name, want := range map[string]bool{"trees": true, "logistic": false} {
 			spec := l.trainingJob(1, fedavg.Settings{})
 			settings := fedavg.Settings{Architecture: model.Architecture{Name: name}}

@@ -14,12 +14,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// trainForRelease runs the statistics round and one training round of a job with a schema. It
-// returns the open evaluation round.
-func (l *testLeader) trainForRelease(changes ...func(*choirv1.JobSpec)) *state.Round {
+// toySchema has one numeric input and a boolean label.
+func (l *testLeader) toySchema() *schemas.Schema {
 	schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean","required":true}]}`))
 	l.must(err)
+	return schema
+}
+
+// trainForRelease runs the statistics round and one training round of a job with a schema. It
+// returns the open evaluation round.
+func (l *testLeader) trainForRelease(changes ...func(*choirv1.JobSpec)) *state.Round {
+	schema := l.toySchema()
 	spec := l.trainingJob(1, fedavg.Settings{})
 	spec.Examples, spec.Publish, spec.Schema = nil, "", schema.Encode()
 	spec.StudentRows, spec.StudentEpochs, spec.StudentTemperature = 16, 1, 1
