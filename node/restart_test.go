@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -112,4 +113,66 @@ func TestSameBytesAfterARestart(t *testing.T) {
 			t.Errorf("kept although it was answered: %v", err)
 		}
 	})
+}
+
+// A node restarts with an update whose outcome the coordinators cannot give yet, and never receives
+// that task again. It still records the outcome, whether or not other tasks follow.
+func TestOutcomeIsRequestedAgain(t *testing.T) {
+	t.Parallel()
+	unknown := status.Error(codes.NotFound, "no record of the round")
+	for name, c := range map[string]struct {
+		undecided int64 // the number of requests that get no final outcome
+		err       error // the response to those requests; nil means "pending"
+		nextTask  bool
+		wait      time.Duration
+	}{
+		"pending, then a task": {undecided: 1, nextTask: true, wait: time.Second},
+		"pending while idle":   {undecided: 3, wait: time.Hour},
+		"coordinator lags":     {undecided: 3, err: unknown, wait: time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newTestFederation(t, "test")
+				cred := p.Certify(seal.RoleCoordinator, "c1")
+				var tasks []*choirv1.Task
+				if c.nextTask {
+					tasks = append(tasks, p.StatisticsTask(cred, "c1"))
+				}
+				s := new(fedtest.PollRecorder).Service(tasks...)
+				s.OnUpload = func(stream choirv1.Nodes_UploadServer) error {
+					h, _, err := fedtest.Drain(stream)
+					if err != nil {
+						return err
+					}
+					return stream.Send(fedtest.OutcomeReply(fedtest.SignedReceipt(cred, "c1",
+						fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
+				}
+				h, payload := fedtest.PayloadAt(2, "node-01")
+				var requests atomic.Int64
+				s.OnOutcome = func(r *choirv1.OutcomeRequest) (*choirv1.Outcome, error) {
+					if requests.Add(1) <= c.undecided {
+						return fedtest.PendingOutcome, c.err
+					}
+					return fedtest.SignedRefusal(cred, "c1", fedtest.RefusalFor(h, [32]byte(r.Update))), nil
+				}
+				p.Serve("c1", cred, p.Root, s)
+				n := p.node(t.TempDir(), nil, "c1")
+				if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
+					t.Fatal(err)
+				}
+				storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
+				if err := n.outbox.Spool.Put(h, payload); err != nil {
+					t.Fatal(err)
+				}
+				stop := started(t, n)
+				time.Sleep(c.wait) // virtual time
+				stop()
+				left, err := n.outbox.Spool.Names()
+				if err != nil || len(left) > 0 || requests.Load() != c.undecided+1 {
+					t.Errorf("spool has %v after %d requests (%v), want nothing after %d",
+						left, requests.Load(), err, c.undecided+1)
+				}
+			})
+		})
+	}
 }

@@ -137,12 +137,21 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 			release := n.sessions.Claim(reply.Task)
 			busy, next = n.work(ctx, reply.Task, finished)
 			release()
+		} else if !n.hasUnfinishedWork() {
+			n.requestOutcomes(ctx)
 		}
 		if !busy {
 			n.waitIdle(ctx, sameMode, reply)
 		}
 	}
 	return finished, nil
+}
+
+// requestOutcomes requests and records the outcomes of the updates in the spool.
+func (n *Node) requestOutcomes(ctx context.Context) {
+	if err := n.outbox.Resume(ctx); err != nil && ctx.Err() == nil {
+		n.deps.Log.Warn("could not record the outcomes of the spooled updates", "error", err)
+	}
 }
 
 // serveAll starts the servers on all configured ports and sockets. They run until stop is called.

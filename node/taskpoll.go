@@ -87,9 +87,7 @@ func (n *Node) workWhilePolling(
 	}
 	wg.Wait()
 	if uploaded || over && n.outbox.HasUnacked {
-		if err := n.outbox.Resume(ctx); err != nil && ctx.Err() == nil {
-			n.deps.Log.Warn("could not record the outcomes of the spooled updates", "error", err)
-		}
+		n.requestOutcomes(ctx)
 	}
 	// The early poll for the next task was cancelled, so discard any reply to it. If the reply
 	// contained a task, the coordinators will send that task again.

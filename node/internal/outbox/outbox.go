@@ -51,8 +51,8 @@ type Observer struct {
 type Outbox struct {
 	Spool   *Spool
 	Journal *Journal
-	// HasUnacked is true if the Spool holds updates that have no receipt or refusal yet, so that
-	// Resume must be called to request their outcomes. Resume clears it.
+	// HasUnacked is true if a receipt or refusal is expected soon for an update in the Spool, so
+	// that even a busy node must call Resume to request it. Resume updates it.
 	HasUnacked bool
 
 	deps Deps

@@ -70,14 +70,20 @@ func (o *Outbox) Resume(ctx context.Context) error {
 		got, err := o.settle(ctx, *h, payload)
 		switch {
 		case ctx.Err() != nil:
+			o.HasUnacked = true
 			return ctx.Err()
-		// The coordinators have no record of the round yet, so keep the payload.
+		// The coordinators have no record of the round yet, so keep the payload. This response
+		// takes seconds, so the node asks again only when it is idle.
 		case transport.IsPermanent(err):
 		case err != nil:
 			o.HasUnacked = true
 			o.deps.Log.Warn("cannot get the outcome of a spooled update yet", "job", h.Job, "round", h.Round,
 				"attempt", h.Attempt, "error", err)
-		case got != nil:
+		// The attempt is still open, but it may end or accept the update before the node receives
+		// its task again.
+		case got == nil:
+			o.HasUnacked = true
+		default:
 			if err := o.Record(*h, payload, got); err != nil {
 				return err
 			}

@@ -43,7 +43,12 @@ func TestGoodbyeDeclinesNothingDone(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Outbox.HasUnacked = true
-		w.Do(ctx, p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"), nil)
+		if !w.Do(ctx, p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"), nil) {
+			t.Error("a task that has a receipt counts as failed")
+		}
+		if !w.Outbox.HasUnacked {
+			t.Error("the interrupted request for the earlier outcome will not be repeated")
+		}
 		if len(got) != 1 || len(w.declined) > 0 {
 			t.Errorf("%d updates counted, declined %v", len(got), w.declined)
 		}

@@ -62,7 +62,10 @@ func (w *Worker) Do(
 		}
 	}
 	if err == nil && w.Outbox.HasUnacked && !over {
-		err = w.Outbox.Resume(ctx)
+		// The task has succeeded, even if the end of its round interrupts this request.
+		if failure := w.Outbox.Resume(ctx); ctx.Err() == nil {
+			err = failure
+		}
 	}
 	// A masked task passes through Do twice, first to train and then to upload (with Grouped set).
 	// Count it in the metrics only the first time.
