@@ -109,9 +109,13 @@ func TestFlippedByte(t *testing.T) {
 		!strings.Contains(body, "\nchoir_coordinator_damaged_blobs_total 1\n") {
 		t.Errorf("metrics do not count the damage: %v", err)
 	}
-	if out := s.choir("cluster", "status"); !strings.Contains(out, remark) {
-		t.Errorf("cluster status does not name the damage:\n%s", out)
-	}
+	// The other coordinators reconnect with a backoff, so c2 can be ready before they reach it.
+	eventually(t, tier.Timeout, "cluster status names the damage", func() error {
+		if out := s.choir("cluster", "status"); !strings.Contains(out, remark) {
+			return errors.New(out)
+		}
+		return nil
+	})
 	for _, c := range []string{"c1", "c3"} {
 		s.procs[c].kill()
 		s.empty(c)
