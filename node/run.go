@@ -137,7 +137,7 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 			release := n.sessions.Claim(reply.Task)
 			busy, next = n.work(ctx, reply.Task, finished)
 			release()
-		} else if !n.hasUnfinishedWork() {
+		} else if !n.hasUnfinishedWork() && n.outbox.RetryDue() {
 			n.requestOutcomes(ctx)
 		}
 		if !busy {

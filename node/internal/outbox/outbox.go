@@ -55,7 +55,8 @@ type Outbox struct {
 	// that even a busy node must call Resume to request it. Resume updates it.
 	HasUnacked bool
 
-	deps Deps
+	deps  Deps
+	retry retrySchedule
 	// epochKeys caches the verification of each coordinator's key, which every task repeats. In a
 	// cluster of more than seven, keys share slots and are verified again.
 	epochKeys [7]memo.Last[signedEpochKey, bool]

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/updatecodec"
@@ -73,7 +75,7 @@ func (o *Outbox) Resume(ctx context.Context) error {
 			o.HasUnacked = true
 			return ctx.Err()
 		// The coordinators have no record of the round yet, so keep the payload. This response
-		// takes seconds, so the node asks again only when it is idle.
+		// takes seconds, so it is no reason for a busy node to ask again; see RetryDue.
 		case transport.IsPermanent(err):
 		case err != nil:
 			o.HasUnacked = true
@@ -90,6 +92,36 @@ func (o *Outbox) Resume(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// The bounds of the delay between an idle node's requests for the same outcomes.
+const (
+	minRetryDelay = 10 * time.Second
+	maxRetryDelay = time.Hour
+)
+
+// retrySchedule is the state of RetryDue.
+type retrySchedule struct {
+	names []string // the contents of the spool to which the delay applies
+	delay time.Duration
+	next  time.Time
+}
+
+// RetryDue reports whether an idle node should call Resume now, and if so schedules the next retry.
+// The delay doubles while the spool is unchanged, because Resume reads every payload and delays the
+// next poll. Only the polling goroutine may call it.
+func (o *Outbox) RetryDue() bool {
+	names, err := o.Spool.Names()
+	if !slices.Equal(names, o.retry.names) {
+		o.retry = retrySchedule{names: names}
+	}
+	now := o.deps.Now()
+	if err == nil && len(names) == 0 || now.Before(o.retry.next) {
+		return false
+	}
+	o.retry.delay = min(max(2*o.retry.delay, minRetryDelay), maxRetryDelay)
+	o.retry.next = now.Add(o.retry.delay)
+	return true
 }
 
 // spooled reads a payload from the spool. It returns a nil header if the payload cannot be read,

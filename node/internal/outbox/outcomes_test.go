@@ -3,6 +3,7 @@ package outbox
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -109,6 +110,32 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 		}
 		if !o.HasUnacked {
 			t.Error("a forged receipt is not asked about again")
+		}
+	})
+}
+
+func TestRetriesBackOffUntilTheSpoolChanges(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := newTestFederation(t, "test").outbox(t.TempDir(), "c1")
+		if o.RetryDue() {
+			t.Error("a retry is due for an empty spool")
+		}
+		want := []int{0, 10, 30, 70, 150, 310, 630, 1270, 2550, 5110, 8710}
+		for round := range uint64(2) {
+			if err := o.Spool.Put(fedtest.PayloadAt(round, "node-01")); err != nil {
+				t.Fatal(err)
+			}
+			var due []int
+			for seconds := 0; seconds < 9000; seconds += 10 {
+				if o.RetryDue() {
+					due = append(due, seconds)
+				}
+				time.Sleep(10 * time.Second) // virtual time
+			}
+			if !slices.Equal(due, want) {
+				t.Errorf("update %d: retries are due after %v seconds, want %v", round, due, want)
+			}
 		}
 	})
 }

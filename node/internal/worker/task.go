@@ -62,9 +62,10 @@ func (w *Worker) Do(
 		}
 	}
 	if err == nil && w.Outbox.HasUnacked && !over {
-		// The task has succeeded, even if the end of its round interrupts this request.
-		if failure := w.Outbox.Resume(ctx); ctx.Err() == nil {
-			err = failure
+		err = w.Outbox.Resume(ctx)
+		if ctx.Err() != nil {
+			// The task has succeeded, even if the end of its round interrupted this request.
+			err = nil
 		}
 	}
 	// A masked task passes through Do twice, first to train and then to upload (with Grouped set).
