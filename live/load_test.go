@@ -24,10 +24,23 @@ const loadTime = 15 * time.Second
 // maxIdleBytes is the limit on the resident memory of an idle node or coordinator.
 const maxIdleBytes = 55_000_000
 
+// useInstalledBinary makes the site run a copy of the binary, as users do. Linux may map more of a
+// file that the linker has just written, which adds about 10 MB to a process's resident memory.
+func (s *site) useInstalledBinary() {
+	s.t.Helper()
+	installed := filepath.Join(s.t.TempDir(), "choir")
+	if out, err := exec.Command("cp", s.binary, installed).CombinedOutput(); err != nil {
+		s.t.Fatalf("copy the binary: %v\n%s", err, out)
+	}
+	s.binary = installed
+}
+
 // Idle processes need little memory.
 func TestIdleMemory(t *testing.T) {
 	tier.Limits.Require(t)
-	s := federation(t)
+	s := stopped(t)
+	s.useInstalledBinary()
+	s.startAll()
 	time.Sleep(15 * time.Second) // the test measures idle processes
 	for name, p := range s.procs {
 		resident := p.memory(t)

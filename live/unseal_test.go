@@ -16,6 +16,7 @@ func TestStartWithResealedKeys(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	s := stopped(t)
+	s.useInstalledBinary()
 	write(t, s.path("unseal.pass"), passphrase+"\n")
 	for name, command := range map[string]string{"n1": "node", "c1": "coordinator"} {
 		write(t, s.path(name+".yaml"),
