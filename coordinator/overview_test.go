@@ -106,8 +106,7 @@ func BenchmarkOverview(b *testing.B) {
 				name, p := fmt.Sprint("n", i), f.member(fmt.Sprint("c", 1+i%3)).presence
 				s.Nodes[name] = state.Node{}
 				req := pollWithFigures(models, random)
-				p.BeginCall(name)()
-				p.NotePoll(name, req)
+				p.BeginPoll(b.Context(), name, req)()
 				p.NoteCondition(b.Context(), name, req)
 				p.NoteReport(b.Context(), name, req.Report, time.Now().Add(100*time.Hour))
 			}

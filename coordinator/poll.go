@@ -29,12 +29,11 @@ func (c nodesService) Poll(
 	ctx context.Context, req *choirv1.PollRequest,
 ) (*choirv1.PollReply, error) {
 	node := caller(ctx).Name
-	defer c.presence.BeginCall(node)()
+	defer c.presence.BeginPoll(ctx, node, req)()
 	if device.IsName(node) {
 		// A device's live metrics and value proposals would describe one person.
 		req.Condition, req.Serving = nil, nil
 	}
-	c.presence.NotePoll(node, req)
 	c.presence.NoteCondition(ctx, node, req)
 	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Record(c.replica.State(), node, req.Serving, c.deps.Now())
@@ -45,6 +44,7 @@ func (c nodesService) Poll(
 		c.presence.NoteTrainerFailures(c.replica.State(), node, req.Declined)
 		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)
 	}
+	call := ctx // Unlike ctx below, it does not end with the wait time.
 	ctx, cancel := context.WithTimeout(ctx,
 		time.Duration(min(req.WaitMs, uint64(presence.MaxPoll/time.Millisecond)))*time.Millisecond)
 	defer cancel()
@@ -65,6 +65,9 @@ func (c nodesService) Poll(
 		reply, err := c.pollReply(visibleTo(s, node), node, req, ctx.Err() != nil)
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
+		}
+		if t := reply.GetTask(); t != nil {
+			c.presence.NoteTask(call, node, t.Key)
 		}
 		// If the nodes have been assigned to new fixed sets, attach proof that the audit log
 		// records this change. The poll's deadline may already have passed, so ignore it while
@@ -114,9 +117,7 @@ func (c nodesService) pollReply(
 	if reply.Task, err = c.taskFor(s, node, req); err != nil {
 		return nil, err
 	}
-	if reply.Task != nil {
-		c.presence.NoteTask(node, reply.Task.Key)
-	} else if len(reply.Releases) == 0 && !reply.Over && !roster && !orders && !due {
+	if reply.Task == nil && len(reply.Releases) == 0 && !reply.Over && !roster && !orders && !due {
 		return nil, nil
 	}
 	reply.Addresses, reply.Head = c.addresses(s, reply.Task), c.ownHead(s)

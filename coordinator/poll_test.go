@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"math"
 	"net"
@@ -380,5 +381,71 @@ func TestRestingNodeGetsNoTask(t *testing.T) {
 			{Job: "other", Round: 9}}}); reply.Task != nil {
 			t.Errorf("it gets the task again that it has finished with: %v", reply.Task)
 		}
+	})
+}
+
+// callFrom returns the context that a handler receives for a call from the given node.
+func callFrom(ctx context.Context, node string) (context.Context, context.CancelFunc) {
+	return context.WithCancel(context.WithValue(ctx, identityKey{},
+		seal.Identity{Role: seal.RoleNode, Name: node, Certificate: &x509.Certificate{}}))
+}
+
+// Each poll has its own goroutine, so a cancelled poll can be handled after its successor.
+func TestCancelledPollKeepsTheNewerStatus(t *testing.T) {
+	type poll = choirv1.PollRequest
+	noData := []*choirv1.Unfit{{Job: "job", Reason: "the node has no data", Preparing: true}}
+	for name, c := range map[string]struct {
+		answered, cancelled *poll
+		left, resting       bool
+	}{
+		"resumed":  {answered: &poll{}, cancelled: &poll{Resting: true}},
+		"got data": {answered: &poll{}, cancelled: &poll{Unfit: noData}},
+		"paused":   {answered: &poll{Resting: true}, cancelled: &poll{}, left: true, resting: true},
+		"stopped":  {answered: &poll{Leaving: true}, cancelled: &poll{}, left: true},
+
+		"final poll timed out": {answered: &poll{}, cancelled: &poll{Leaving: true}, left: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := startFederation(t, 1)
+				f.enrol("a")
+				service := nodesService{Coordinator: f.member("c1").Coordinator}
+				ctx, cancel := callFrom(f.ctx(), "a")
+				_, err := service.Poll(ctx, c.answered)
+				cancel()
+				if err != nil {
+					t.Fatal(err)
+				}
+				_, _ = service.Poll(ctx, c.cancelled) // The node no longer waits for the result.
+				got, seen := service.presence.Recent(time.Now(), 0, "job")["a"]
+				if !seen || got.Left != c.left || got.Resting != c.resting || got.Preparing {
+					t.Errorf("status = %+v, want Left %t, Resting %t and no preparation",
+						got, c.left, c.resting)
+				}
+			})
+		})
+	}
+}
+
+func TestCancelledPollDoesNotMarkTheNodeBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		nodes := f.enrol("a", "b")
+		f.submit(testJob(t, 2))
+		key := f.tasks(nodes)[0].Key
+		service := nodesService{Coordinator: f.member("c1").Coordinator}
+		ctx, cancel := callFrom(f.ctx(), "a")
+		check := func(what string, req *choirv1.PollRequest, want string) {
+			if _, err := service.Poll(ctx, req); err != nil && ctx.Err() == nil {
+				t.Fatal(err)
+			}
+			if got := service.presence.Recent(time.Now(), 0, "")["a"].Working; got != want {
+				t.Errorf("after %s, the node works on %q, want %q", what, got, want)
+			}
+		}
+		check("a poll with no wait time", &choirv1.PollRequest{}, key.Job)
+		check("the task", &choirv1.PollRequest{Done: key}, "")
+		cancel()
+		check("a cancelled poll", &choirv1.PollRequest{}, "")
 	})
 }

@@ -53,8 +53,7 @@ func (ts *trackers) poll(ctx context.Context, p *Tracker, node string, req *choi
 	if _, known := ts.state.Nodes[node]; !known {
 		ts.state.Nodes[node] = state.Node{}
 	}
-	p.BeginCall(node)()
-	p.NotePoll(node, req)
+	p.BeginPoll(ctx, node, req)()
 	p.NoteCondition(ctx, node, req)
 	p.NoteReport(ctx, node, req.Report, ts.now.Add(time.Hour))
 	ts.now = ts.now.Add(time.Millisecond)
@@ -80,8 +79,7 @@ func TestAConditionEndsWhenItsNodePollsAnOlderCoordinator(t *testing.T) {
 	ts.poll(t.Context(), ts.c1, "moves", telling("first"))
 	ts.poll(t.Context(), ts.c1, "is off", telling("first"))
 	ts.now = ts.now.Add(2 * time.Hour)
-	ts.c2.BeginCall("moves")()
-	ts.c2.NotePoll("moves", telling(""))
+	ts.c2.BeginPoll(t.Context(), "moves", telling(""))()
 	if all := ts.merged(); all["moves"].Decode() != nil || all["is off"].Decode() == nil {
 		t.Error(all)
 	}

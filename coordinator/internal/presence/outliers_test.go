@@ -17,8 +17,7 @@ func TestOddColumnsReachOtherCoordinatorsClean(t *testing.T) {
 	polled := New(Config{Now: clock})
 	asked := New(Config{Now: clock, Peers: peers{"other": polled}})
 	tell := func(columns ...*choirv1.OddColumn) string {
-		defer polled.BeginCall("harbour")()
-		polled.NotePoll("harbour", &choirv1.PollRequest{})
+		defer polled.BeginPoll(t.Context(), "harbour", &choirv1.PollRequest{})()
 		polled.NoteReport(t.Context(), "harbour", &choirv1.NodeReport{OddColumns: columns},
 			now.Add(time.Hour))
 		schema := &schemas.Schema{Columns: []schemas.Column{{Name: "paid", Kind: schemas.Category},

@@ -5,8 +5,8 @@
 // the coordinator that saw each node most recently. A StepWaiter decides which nodes one step of a
 // round keeps waiting for.
 //
-//	defer tracker.BeginCall(node)()       // in each call from a node
-//	all := tracker.Survey(ctx, s, job, 0) // before a round
+//	defer tracker.BeginPoll(ctx, node, req)() // in each poll from a node
+//	all := tracker.Survey(ctx, s, job, 0)     // before a round
 //	all.Present(node)
 //
 // None of this state is replicated, and the package proposes no Raft commands. Package rounds uses
@@ -14,6 +14,7 @@
 package presence
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -134,7 +135,11 @@ func (p *Tracker) recordOf(node string) *nodeRecord {
 func (p *Tracker) BeginCall(node string) (done func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.recordOf(node)
+	return p.beginCall(p.recordOf(node))
+}
+
+// beginCall implements BeginCall. p.mu must be held, but must be released before done is called.
+func (p *Tracker) beginCall(r *nodeRecord) (done func()) {
 	r.calls++
 	r.working, r.leaving, r.restored = "", false, false
 	return func() {
@@ -163,12 +168,22 @@ func (p *Tracker) BeginExchange(node string) (done func()) {
 	}
 }
 
-// NotePoll records the status that a node reports in a poll.
-func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
+// BeginPoll is like BeginCall, but also records the status that the node reports in a poll.
+//
+// It ignores a cancelled poll: a node cancels its poll when its status changes, and the next poll
+// may already have been recorded. The final poll of a stopping node usually has no successor, so it
+// is recorded even if the node did not wait for the reply.
+func (p *Tracker) BeginPoll(
+	poll context.Context, node string, req *choirv1.PollRequest,
+) (done func()) {
 	now := p.cfg.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if poll.Err() != nil && !req.Leaving {
+		return func() {}
+	}
 	r := p.recordOf(node)
+	done = p.beginCall(r)
 	r.protocol, r.unfit, r.polled = protocol.Of(req.Protocol), nil, now
 	r.leaving = req.Leaving || req.Resting && req.Working == nil
 	r.resting = req.Resting && !req.Leaving
@@ -185,12 +200,17 @@ func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
 		clean.Reason, clean.Cause = reasonpb.Encode(sanitize(u.Reason, u.Cause))
 		r.unfit[u.Job] = clean
 	}
+	return done
 }
 
-// NoteTask records that a node has received a task.
-func (p *Tracker) NoteTask(node string, key *choirv1.RoundKey) {
+// NoteTask records that a node has received a task. It ignores a cancelled poll, whose reply the
+// node will not read.
+func (p *Tracker) NoteTask(poll context.Context, node string, key *choirv1.RoundKey) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if poll.Err() != nil {
+		return
+	}
 	r := p.recordOf(node)
 	r.working = key.Job
 	// Track the task's progress only if the node sends status reports. Older nodes send neither

@@ -44,7 +44,7 @@ func TestRepeatedBytesAreNoProgress(t *testing.T) {
 	for _, done := range []uint64{5, 10, 5, 10, 5} {
 		one := &choirv1.Progress{Stage: choirv1.Stage_STAGE_UPLOADING, Done: done, Total: 10}
 		p.NoteReceived("a", one)
-		p.NotePoll("a", &choirv1.PollRequest{Working: one})
+		p.BeginPoll(t.Context(), "a", &choirv1.PollRequest{Working: one})()
 		now = now.Add(time.Second)
 	}
 	if _, stalled := p.nodes["a"].task.at(began.Add(time.Minute)); stalled != 59*time.Second {
@@ -55,8 +55,7 @@ func TestRepeatedBytesAreNoProgress(t *testing.T) {
 // call simulates a node's short poll over a connection that stays open.
 func call(p *Tracker, node string, req *choirv1.PollRequest) {
 	p.NoteConnection(node, true)
-	defer p.BeginCall(node)()
-	p.NotePoll(node, req)
+	p.BeginPoll(context.Background(), node, req)()
 }
 
 func TestHowLongANodeIsPresent(t *testing.T) {

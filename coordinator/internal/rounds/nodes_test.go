@@ -2,6 +2,7 @@ package rounds
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"testing/synctest"
@@ -33,7 +34,7 @@ func (l *testLeader) arrive(nodes string) {
 // says simulates a poll from a connected node.
 func (l *testLeader) says(node string, req *choirv1.PollRequest) {
 	req.Protocol = cmp.Or(req.Protocol, protocol.Current)
-	l.presence.NotePoll(node, req)
+	l.presence.BeginPoll(context.Background(), node, req)()
 	if len(req.Declined) > 0 {
 		l.NoteDeclines(l.Replica.State(), node, req.Declined)
 	}
