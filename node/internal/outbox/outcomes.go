@@ -116,6 +116,7 @@ func (o *Outbox) RetryDue() bool {
 		o.retry = retrySchedule{names: names}
 	}
 	now := o.deps.Now()
+	// A spool that cannot be listed does not count as empty, so that Resume reports the error.
 	if err == nil && len(names) == 0 || now.Before(o.retry.next) {
 		return false
 	}
