@@ -3,6 +3,7 @@ package coordinator
 import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -18,11 +19,11 @@ func (c nodesService) outcome(
 	j, ok := s.Jobs[key.Job]
 	switch {
 	case s.Deleted[key.Job]:
-		return c.refusal(s, key, node, update, s.Index, "the job was deleted")
+		return c.refusal(s, key, node, update, s.Index, protocol.JobDeleted)
 	case !ok:
 		return pending()
 	case j.HasDropped(key.Round):
-		return c.refusal(s, key, node, update, j.Rounds[0].Opened, tooOld)
+		return c.refusal(s, key, node, update, j.Rounds[0].Opened, protocol.RoundTooOld)
 	}
 	r := j.Find(key.Round, key.Number)
 	if r == nil {
@@ -33,7 +34,7 @@ func (c nodesService) outcome(
 		return pending()
 	}
 	if r.Accepted == nil {
-		return c.refusal(s, key, node, update, r.Ended, tooOld)
+		return c.refusal(s, key, node, update, r.Ended, protocol.RoundTooOld)
 	}
 	if a, ok := r.Accepted[node]; ok {
 		if a.Update == update {
@@ -55,8 +56,6 @@ func (c nodesService) outcome(
 	}
 	return pending()
 }
-
-const tooOld = "the round is too old to answer for"
 
 func pending() *choirv1.Outcome {
 	return &choirv1.Outcome{Body: &choirv1.Outcome_Pending{Pending: true}}

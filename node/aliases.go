@@ -43,6 +43,8 @@ const (
 	// OutcomeUncounted instead if the node's group or the whole attempt failed.
 	OutcomeReceived  = outbox.OutcomeReceived
 	OutcomeUncounted = outbox.OutcomeUncounted
+	// OutcomeUnknown means that the coordinators no longer know whether the update was counted.
+	OutcomeUnknown = outbox.OutcomeUnknown
 )
 
 // Aliases for types in packages store and inference, kept for compatibility.

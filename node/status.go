@@ -142,7 +142,8 @@ type JobPart struct {
 	// Counted is the number of updates for which a coordinator has sent a receipt. A masked update
 	// is counted here only once it has also been included in a round's sum.
 	Counted int `json:"counted"`
-	// Refused is the number of updates that a coordinator rejected with a signed refusal.
+	// Refused is the number of updates that a coordinator rejected with a signed refusal. It
+	// excludes updates with OutcomeUnknown.
 	Refused int       `json:"refused"`
 	Bytes   int64     `json:"bytes"` // total size of the encrypted updates
 	Last    time.Time `json:"last"`  // when the newest update was sent

@@ -72,6 +72,9 @@ func readJournal(dir string) (j *Journal, damaged bool, _ error) {
 	for line := range bytes.Lines(b) {
 		var s Sent
 		if json.Unmarshal(line, &s) == nil {
+			if s.Outcome == OutcomeRefused { // Versions 1 to 4 have no OutcomeUnknown.
+				s.Outcome = refusalOutcome(s.Reason)
+			}
 			j.add(s)
 		} else if bytes.HasSuffix(line, []byte("\n")) {
 			damaged = true
@@ -175,7 +178,7 @@ func (j *Journal) recordSending(
 	if p.Masked {
 		s.Policy, s.Among, s.Threshold, s.Share = mechanism.Masked, p.Among, p.Threshold, p.Share
 	}
-	if old, ok := j.find(s.Job, s.Round, s.Attempt, s.Update); ok && old.Outcome != OutcomeRefused &&
+	if old, ok := j.find(s.Job, s.Round, s.Attempt, s.Update); ok && !old.hasRefusal() &&
 		j.isComplete() {
 		return nil
 	}
@@ -188,10 +191,10 @@ func (j *Journal) recordSending(
 // accepted.
 func (j *Journal) recordAck(h fedavg.Header, update [32]byte, a *Ack) (outcome string, _ error) {
 	s, ok := j.find(h.Job, h.Round, h.Attempt, hex.EncodeToString(update[:]))
-	open := s.Outcome == OutcomePending || s.Outcome == OutcomeRefused
+	open := s.Outcome == OutcomePending || s.hasRefusal()
 	switch {
 	case a.Receipt == nil:
-		s.Outcome, s.Index, s.Reason = OutcomeRefused, a.Refusal.Index, a.Refusal.Reason
+		s.Outcome, s.Index, s.Reason = refusalOutcome(a.Refusal.Reason), a.Refusal.Index, a.Refusal.Reason
 	case s.Policy == mechanism.Masked:
 		s.Outcome, s.Index = OutcomeReceived, a.Receipt.Index
 	default:

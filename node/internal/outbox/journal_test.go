@@ -40,6 +40,39 @@ func TestCountedUpdateStaysCounted(t *testing.T) {
 	}
 }
 
+// The reasons are literals, because released coordinators send exactly these texts.
+func TestLateRefusalLeavesTheOutcomeUnknown(t *testing.T) {
+	t.Parallel()
+	for reason, want := range map[string]string{
+		"the round is too old to answer for": OutcomeUnknown,
+		"the job was deleted":                OutcomeUnknown,
+		"closed without this update":         OutcomeRefused,
+	} {
+		dir := t.TempDir()
+		old := Sent{Job: "job", Round: 2, Outcome: OutcomeRefused, Reason: reason} // from version 4
+		if err := os.WriteFile(filepath.Join(dir, journalFile), old.line(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		j, err := openJournal(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer j.close()
+		task, update := &choirv1.Task{Key: &choirv1.RoundKey{Job: "job", Round: 3}}, [32]byte{1}
+		if err := j.recordSending(task, update, 999, time.Now(), Protection{}); err != nil {
+			t.Fatal(err)
+		}
+		got, err := j.recordAck(fedavg.Header{Job: "job", Round: 3}, update,
+			&Ack{Refusal: &audit.Refusal{Reason: reason}})
+		if err != nil || got != want {
+			t.Errorf("%s: outcome %q, error %v, want %q", reason, got, err, want)
+		}
+		if all := j.All(); len(all) != 2 || all[0].Outcome != want || all[1].Outcome != want {
+			t.Errorf("%s: the journal has %+v, want two with the outcome %q", reason, all, want)
+		}
+	}
+}
+
 // The journal has a maximum length. After a power cut it drops only the incomplete line.
 func TestJournalIsBoundedAndSurvivesTornLines(t *testing.T) {
 	t.Parallel()

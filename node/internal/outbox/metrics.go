@@ -21,8 +21,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 		updates: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "choir_node_updates_total",
-			Help: "Updates from this node that coordinators acknowledged, by outcome: counted or refused. " +
-				"A masked update is recorded when its round ends, as counted or uncounted.",
+			Help: "Updates from this node that coordinators acknowledged, by outcome: counted, refused " +
+				"or unknown. A masked update is recorded when its round ends, as counted or uncounted.",
 		}, []string{"outcome"}),
 		masked: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "choir_node_masked_updates_total", Help: "Masked updates that left this machine.",
@@ -38,7 +38,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 				"must contain before it can be unmasked.",
 		}),
 	}
-	for _, outcome := range []string{OutcomeCounted, OutcomeRefused, OutcomeUncounted} {
+	for _, outcome := range []string{OutcomeCounted, OutcomeRefused, OutcomeUncounted,
+		OutcomeUnknown} {
 		// Create the counter for each outcome now, with the value 0. Otherwise Prometheus would not
 		// see its first increment as an increase.
 		m.updates.WithLabelValues(outcome)

@@ -31,7 +31,8 @@ func TestUpdatesAreCountedOnce(t *testing.T) {
 	want := []string{"choir_node_sent_updates_total 3",
 		`choir_node_updates_total{outcome="counted"} 2`,
 		`choir_node_updates_total{outcome="refused"} 1`,
-		`choir_node_updates_total{outcome="uncounted"} 0`}
+		`choir_node_updates_total{outcome="uncounted"} 0`,
+		`choir_node_updates_total{outcome="unknown"} 0`}
 	if !slices.Equal(updates, want) {
 		t.Errorf("%q, want %q", updates, want)
 	}

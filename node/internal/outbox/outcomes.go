@@ -27,8 +27,11 @@ func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Ack) error {
 			f(*a.Receipt, payload)
 		}
 	case a.Refusal != nil:
-		o.deps.Log.Info("update not counted", "round", h.Round, "attempt", h.Attempt, "reason",
-			a.Refusal.Reason)
+		message := "update not counted"
+		if refusalOutcome(a.Refusal.Reason) == OutcomeUnknown {
+			message = "outcome of the update is unknown"
+		}
+		o.deps.Log.Info(message, "round", h.Round, "attempt", h.Attempt, "reason", a.Refusal.Reason)
 		if err := o.deps.State.DiscardAttempt(h); err != nil {
 			return err
 		}

@@ -3,6 +3,8 @@ package outbox
 import (
 	"encoding/json"
 	"time"
+
+	"choir.example/internal/protocol"
 )
 
 // Sent is the journal entry for an update that left this machine.
@@ -48,7 +50,22 @@ const (
 	// OutcomeUncounted if the node's group or the whole attempt failed.
 	OutcomeReceived  = "received"
 	OutcomeUncounted = "uncounted"
+	// OutcomeUnknown means that the coordinators no longer know whether the update was counted.
+	OutcomeUnknown = "unknown"
 )
+
+// refusalOutcome returns the outcome of an update that was refused with the given reason.
+func refusalOutcome(reason string) string {
+	if reason == protocol.RoundTooOld || reason == protocol.JobDeleted {
+		return OutcomeUnknown
+	}
+	return OutcomeRefused
+}
+
+// hasRefusal reports whether the last response to the update was a signed refusal.
+func (s *Sent) hasRefusal() bool {
+	return s.Outcome == OutcomeRefused || s.Outcome == OutcomeUnknown
+}
 
 func (s *Sent) line() []byte {
 	b, err := json.Marshal(s)

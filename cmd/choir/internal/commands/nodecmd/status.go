@@ -222,7 +222,8 @@ func printShares(out io.Writer, sent []node.Sent) {
 
 // printSent lists the updates that the node sent and the tasks that it declined.
 func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
-	fmt.Fprintf(t.Out, "%d updates are awaiting a response\n\nwhat left this machine\n", s.Waiting)
+	fmt.Fprintf(t.Out, "%s awaiting a response\n\nwhat left this machine\n",
+		format.Plural(fmt.Sprint(s.Waiting), "update is", "updates are"))
 	tab := cli.NewTable("TIME", "JOB", "ROUND", "KIND", "BYTES", "POLICY", "NOISE", "CLIP", "OUTCOME",
 		"DIGEST")
 	shown := s.Sent[c.skipOldest(t.Out, len(s.Sent)):]
