@@ -61,6 +61,29 @@ func TestConditionsReachTheOverview(t *testing.T) {
 	})
 }
 
+func TestReleaseAgeExcludesTheTrainingTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.agreed()
+		nodes := f.enrol("a", "b")
+		f.submit(testJob(t, 1))
+		time.Sleep(10 * time.Second) // virtual time
+		before := time.Now().UnixMilli()
+		f.finish(nodes)
+		after := time.Now().UnixMilli()
+		time.Sleep(10 * time.Second)
+		o, err := choirv1.NewMonitoringClient(f.connect("c1", f.operator)).GetOverview(f.ctx(),
+			&choirv1.OverviewRequest{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := o.Models[0].ReleasedMs; got < before || got > after {
+			t.Errorf("released at %d, want between %d and %d", got, before, after)
+		}
+	})
+}
+
 // Node b enrols and never polls, so node a is the only one that trains.
 func TestANodeThatNeverStartsIsExcluded(t *testing.T) {
 	tier.Long.Require(t)

@@ -100,21 +100,21 @@ func (c *Timeline) Dates(s *state.State) Dates {
 			audit.KindRoundOpened:
 			if rounds || kind != audit.KindRoundClosed {
 				record, _ := audit.Decode(raw) // cannot fail: state.Apply encoded the record
-				c.apply(record)
+				c.apply(s, record)
 			}
 		}
 	}
 	return c.dates
 }
 
-func (c *Timeline) apply(record audit.Record) {
+func (c *Timeline) apply(s *state.State, record audit.Record) {
 	switch r := record.(type) {
 	case *audit.Dated:
 		c.now = r.TimeMS
 	case *audit.Acted:
 		c.now = r.TimeMS
 	case *audit.Released:
-		c.dates.releases[release{r.Model, r.Version}] = c.now
+		c.dates.releases[release{r.Model, r.Version}] = max(c.now, trainedAt(s, r.Model, r.Version))
 	case *audit.RoundOpened:
 		if choirv1.RoundKind(r.RoundKind) == choirv1.RoundKind_ROUND_KIND_EVALUATE {
 			c.dates.evaluations[r.Job] = append(c.dates.evaluations[r.Job],
@@ -134,6 +134,22 @@ func (c *Timeline) apply(record audit.Record) {
 			c.dates.resumed[r.Job] = c.now
 		}
 	}
+}
+
+// trainedAt returns when the last round before a release ended, or 0 if that is unknown. It is
+// usually much closer to the time of the release than the audit log's last timestamp.
+func trainedAt(s *state.State, model string, version uint64) int64 {
+	made, ok := s.Release(model, version)
+	j := s.Jobs[made.Job]
+	if !ok || j == nil {
+		return 0
+	}
+	for _, r := range slices.Backward(j.Rounds) {
+		if r.Over() && r.Ended <= made.Index && r.Time != nil {
+			return r.Time.Ended
+		}
+	}
+	return 0
 }
 
 func cloneMap[K comparable, V any](m map[K]V) map[K]V {
