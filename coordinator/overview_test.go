@@ -81,6 +81,9 @@ func TestReleaseAgeExcludesTheTrainingTime(t *testing.T) {
 		if got := o.Models[0].ReleasedMs; got < before || got > after {
 			t.Errorf("released at %d, want between %d and %d", got, before, after)
 		}
+		if m := o.Models[0]; m.LastRunMs != m.ReleasedMs {
+			t.Errorf("last run at %d, want %d", m.LastRunMs, m.ReleasedMs)
+		}
 	})
 }
 

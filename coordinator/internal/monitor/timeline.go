@@ -14,7 +14,8 @@ import (
 
 // Dates holds the times of events, in Unix milliseconds. The state stores few timestamps, so the
 // times are derived from the audit log. The log has a timestamp only for each day and for each
-// action by a person, so a time may be too early by up to a day.
+// action by a person, so a time may be too early by up to a day. For a release or the end of a job,
+// the end of the preceding round is used if it is known and later.
 type Dates struct {
 	releases map[release]int64
 	// progressed holds the time of each job's latest closed round, keyed by job name. It is used
@@ -114,7 +115,9 @@ func (c *Timeline) apply(s *state.State, record audit.Record) {
 	case *audit.Acted:
 		c.now = r.TimeMS
 	case *audit.Released:
-		c.dates.releases[release{r.Model, r.Version}] = max(c.now, trainedAt(s, r.Model, r.Version))
+		made, _ := s.Release(r.Model, r.Version)
+		trained := lastRoundEnd(s.Jobs[made.Job], made.Index)
+		c.dates.releases[release{r.Model, r.Version}] = max(c.now, trained)
 	case *audit.RoundOpened:
 		if choirv1.RoundKind(r.RoundKind) == choirv1.RoundKind_ROUND_KIND_EVALUATE {
 			c.dates.evaluations[r.Job] = append(c.dates.evaluations[r.Job],
@@ -123,7 +126,7 @@ func (c *Timeline) apply(s *state.State, record audit.Record) {
 	case *audit.RoundClosed:
 		c.dates.progressed[r.Job] = c.now
 	case *audit.JobEnded:
-		c.dates.ended[r.Job] = c.now
+		c.dates.ended[r.Job] = max(c.now, lastRoundEnd(s.Jobs[r.Job], s.Index))
 	case *audit.JobSubmitted:
 		delete(c.dates.evaluations, r.Job)
 		c.dates.resumed[r.Job] = c.now
@@ -136,16 +139,14 @@ func (c *Timeline) apply(s *state.State, record audit.Record) {
 	}
 }
 
-// trainedAt returns when the last round before a release ended, or 0 if that is unknown. It is
-// usually much closer to the time of the release than the audit log's last timestamp.
-func trainedAt(s *state.State, model string, version uint64) int64 {
-	made, ok := s.Release(model, version)
-	j := s.Jobs[made.Job]
-	if !ok || j == nil {
+// lastRoundEnd returns the end time of the job's last round up to the given Raft index. It returns
+// 0 if the time is unknown or j is nil.
+func lastRoundEnd(j *state.Job, index uint64) int64 {
+	if j == nil {
 		return 0
 	}
 	for _, r := range slices.Backward(j.Rounds) {
-		if r.Over() && r.Ended <= made.Index && r.Time != nil {
+		if r.Over() && r.Ended <= index && r.Time != nil {
 			return r.Time.Ended
 		}
 	}
