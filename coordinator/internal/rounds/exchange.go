@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
@@ -123,7 +124,7 @@ func whyUncounted(r *state.Round, node string) string {
 	case r.Phase == state.PhaseAbandoned:
 		return "abandoned: " + r.Reason
 	case r.Accepted == nil:
-		return "the round is too old; its outcome is no longer stored"
+		return protocol.RoundTooOld
 	case !r.Invites(node):
 		return "the node is not in the cohort"
 	case r.Masks.Step == stepKeys:

@@ -72,8 +72,10 @@ func readJournal(dir string) (j *Journal, damaged bool, _ error) {
 	for line := range bytes.Lines(b) {
 		var s Sent
 		if json.Unmarshal(line, &s) == nil {
-			if s.Outcome == OutcomeRefused { // Versions 1 to 4 have no OutcomeUnknown.
-				s.Outcome = refusalOutcome(s.Reason)
+			// Versions 1 to 4 recorded unknown outcomes as refused or uncounted.
+			excluded := s.Outcome == OutcomeRefused || s.Outcome == OutcomeUncounted
+			if excluded && refusalOutcome(s.Reason) == OutcomeUnknown {
+				s.Outcome = OutcomeUnknown
 			}
 			j.add(s)
 		} else if bytes.HasSuffix(line, []byte("\n")) {

@@ -154,6 +154,9 @@ func (o *Outbox) spooled(name string) (*fedavg.Header, []byte, error) {
 
 // SettleMasked records whether a masked update that has a receipt was included in its round's sum.
 func (o *Outbox) SettleMasked(key *choirv1.RoundKey, outcome, reason string) {
+	if refusalOutcome(reason) == OutcomeUnknown {
+		outcome = OutcomeUnknown
+	}
 	changed, err := o.Journal.settle(key, outcome, reason)
 	if changed {
 		o.deps.Metrics.recordOutcome(outcome)

@@ -139,3 +139,20 @@ func TestRetriesBackOffUntilTheSpoolChanges(t *testing.T) {
 		}
 	})
 }
+
+func TestOutcomeOfAnOldMaskedRoundIsUnknown(t *testing.T) {
+	t.Parallel()
+	for reason, want := range map[string]string{
+		"the round is too old to answer for":           OutcomeUnknown,
+		"the sum of the node's group was not unmasked": OutcomeUncounted,
+	} {
+		o := newTestFederation(t, "test").outbox(t.TempDir(), "c1")
+		if err := o.Journal.write(Sent{Job: "job", Round: 3, Outcome: OutcomeReceived}); err != nil {
+			t.Fatal(err)
+		}
+		o.SettleMasked(&choirv1.RoundKey{Job: "job", Round: 3}, OutcomeUncounted, reason)
+		if got := o.Journal.All()[0].Outcome; got != want {
+			t.Errorf("%s: outcome %q, want %q", reason, got, want)
+		}
+	}
+}

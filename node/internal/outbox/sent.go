@@ -62,7 +62,7 @@ func refusalOutcome(reason string) string {
 	return OutcomeRefused
 }
 
-// hasRefusal reports whether the last response to the update was a signed refusal.
+// hasRefusal reports whether the last response to the update was a refusal.
 func (s *Sent) hasRefusal() bool {
 	return s.Outcome == OutcomeRefused || s.Outcome == OutcomeUnknown
 }
