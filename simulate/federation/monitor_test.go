@@ -69,7 +69,7 @@ func TestTrainingWaitsForAPartysRows(t *testing.T) {
 			withShops(t, 1, 1, 5, func(s *shops) {
 				s.dropTable(far)
 				s.table(far) // the table exists, but is empty
-				s.StopNode(NodeName(4))
+				s.takeOffline(NodeName(4))
 				s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(s.cfg.Schema, protect, withParties(5))})
 				time.Sleep(2 * time.Minute)
 				s.untilReason(0, "4 of 5 parties have joined", NodeName(4))
@@ -108,7 +108,7 @@ func TestLoweringPartiesStartsTraining(t *testing.T) {
 				}
 				s.dropTable(far)
 				if offline {
-					s.StopNode(far)
+					s.takeOffline(far)
 				}
 				s.send(&choirv1.SubmitJobRequest{Spec: spec(4)})
 				time.Sleep(2 * time.Minute)

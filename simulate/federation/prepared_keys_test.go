@@ -178,7 +178,7 @@ func TestMaskedNodeRestartsWithAPreparedSetup(t *testing.T) {
 func TestMaskedNewcomerEndsAPreparedSetup(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {
-		s.StopNode(far)
+		s.takeOffline(far)
 		waits, back := make(chan struct{}), make(chan struct{})
 		wait := sync.OnceFunc(func() { close(waits) })
 		s.onStep(func(m moment) {

@@ -147,8 +147,8 @@ func TestAShareBoundEnlargesItsSet(t *testing.T) {
 func TestStatusNamesNodesWithoutASet(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 5, func(s *shops) {
-		s.StopNode(NodeName(3))
-		s.StopNode(NodeName(4))
+		s.takeOffline(NodeName(3))
+		s.takeOffline(NodeName(4))
 		s.submitMasked("job", 1, publishing)
 		s.ended("job", "finished")
 		s.restart(NodeName(3), false, 0)

@@ -147,6 +147,13 @@ func (s *shops) job(name string) (job *choirv1.JobStatus) {
 	return job
 }
 
+// takeOffline stops a node and waits until the coordinators know. StopNode does not wait, so a job
+// that is submitted right after it may still invite the node.
+func (s *shops) takeOffline(name string) {
+	s.StopNode(name)
+	time.Sleep(time.Second) // virtual time
+}
+
 // restart stops a node and starts it again after a delay. If killed is true, the node stops without
 // notifying the coordinators.
 func (s *shops) restart(name string, killed bool, after time.Duration) {
