@@ -199,7 +199,7 @@ func TestLineThatIsSlow(t *testing.T) {
 // An idle node transfers at most 3 MB a day, even if it keeps rejecting a roster or a release.
 // Counting starts halfway through the test, because a node retries more often at first.
 func TestLineThatIsIdle(t *testing.T) {
-	tier.Network.Require(t)
+	tier.Idle.Require(t)
 	idleTime := time.Duration(tier.Size(20)) * time.Minute
 	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T) *shopLine{

@@ -4,57 +4,69 @@
 #   tests.json  the events of go test -json, with each test's time
 #   skipped     what it skipped, and why
 #   failed      the report of its failures
-#   passed      the digest of the inputs on which it passed
 
-# digest_of_inputs covers the files of the checkout, the version of Go, and choir's variables.
-digest_of_inputs() {
-  local tree
-  tree=$(export GIT_INDEX_FILE=$work/index && git read-tree HEAD && git add -A && git write-tree) ||
-    return 1
-  {
-    echo "$tree"
-    go version
-    echo "$given_libraries"
-    env | grep '^CHOIR_' | sort
-  } | git hash-object --stdin
-}
-
-passed() { grep -qsx "$inputs" "$state/stages/$1/passed"; }
-
-# run_stages NAME... runs each stage in a shell of its own.
+# run_stages NAME... runs the stages in turn, except those that $resume or $budget leaves out.
 run_stages() {
-  local stage results
+  local stage
   for stage; do
-    results=$state/stages/$stage
-    echo "$stage" >>"$work/stages" || exit 1
-    # A stage that skipped all tests of a step may be able to run them now.
-    if $resume && passed "$stage" && ! grep -aq '^0 passed, ' "$results/log"; then
+    if $resume && is_current "$stage"; then
       printf 'ok   earlier          %s\n' "$stage"
-      continue
+      cat "$records/$stage.skipped" >>"$work/skipped" 2>/dev/null || true
+    elif fits_budget "$stage"; then
+      run_stage || exit 1
+    else
+      echo "$stage" >>"$work/postponed" || exit 1
     fi
-    rm -rf "$results" && mkdir "$results" && touch "$results"/{log,skipped} || exit 1
-    (. .ci/stages/*/"$stage") || fail "the stage ended early" /dev/null || exit 1
-    [ -e "$results/failed" ] || echo "$inputs" >"$results/passed"
   done
 }
 
-# results_of FILE prints that file of each stage of this run.
-results_of() {
+# fits_budget STAGE expects the stage to take as long as when it last passed.
+fits_budget() {
+  [ -z "$budget" ] || [ $((SECONDS + $(recorded "$1" seconds || echo 0))) -lt "$budget" ]
+}
+
+# run_stage runs $stage in a shell of its own. It fails only if it cannot store the results.
+run_stage() {
+  local results=$state/stages/$stage began=$SECONDS
+  rm -rf "$results" && mkdir "$results" && touch "$results"/{log,skipped} &&
+    echo "$stage" >>"$work/stages" || return 1
+  (. .ci/stages/*/"$stage") || fail "the stage ended early" /dev/null || return 1
+  cat "$results/skipped" >>"$work/skipped" || return 1
+  if [ -e "$results/failed" ]; then
+    record_failure "$stage"
+  elif ! grep -aq '^0 passed, ' "$results/log"; then # a step that skipped all tests proves nothing
+    cp "$results/skipped" "$records/$stage.skipped" && record_pass "$stage" $((SECONDS - began))
+  fi
+}
+
+# failed_stages lists the stages that have failed in this run.
+failed_stages() {
   local stage
-  for stage in $(sort -u "$work/stages"); do cat "$state/stages/$stage/$1" 2>/dev/null; done
+  for stage in $(sort -u "$work/stages"); do
+    [ ! -e "$state/stages/$stage/failed" ] || echo "$stage"
+  done
+}
+
+print_failures() {
+  local stage
+  for stage in $(failed_stages); do cat "$state/stages/$stage/failed"; done
 }
 
 # summarise ends with the failures, and fails if there are any.
 summarise() {
-  local stage skipped failed=
-  for stage in $(sort -u "$work/stages"); do passed "$stage" || failed+=" $stage"; done
-  skipped=$(results_of skipped)
-  [ -z "$skipped" ] || printf '\nskipped:\n%s\n' "$skipped"
+  local failed
+  failed=$(failed_stages | paste -sd ' ' -)
+  [ ! -s "$work/skipped" ] || printf '\nskipped:\n%s\n' "$(sort "$work/skipped")"
+  [ ! -s "$work/postponed" ] ||
+    printf '\npostponed for lack of time:\n%s\n' "$(print_records $(<"$work/postponed"))"
   printf '\nlogs: %s\n' "$state/stages"
   if [ -n "$failed" ]; then
-    printf 'failed after %ds:%s\n' $SECONDS "$failed"
-    results_of failed
+    printf 'failed after %ds: %s\n' $SECONDS "$failed"
+    print_failures
     return 1
+  elif [ -s "$work/postponed" ]; then
+    printf 'incomplete after %ds, with no failure; to finish: .ci/run %s\n' $SECONDS "$mode"
+  else
+    printf 'all passed in %ds\n' $SECONDS
   fi
-  printf 'all passed in %ds\n' $SECONDS
 }

@@ -32,8 +32,9 @@ func TestEveryTestBelongsToATier(t *testing.T) {
 		t.Fatal(err)
 	}
 	stages := map[tier.Tier]string{}
-	for _, level := range []tier.Tier{tier.CI, tier.Full} {
-		files, _ := fs.Glob(repository, ".ci/stages/"+level.String()+"/*")
+	groups := map[string]tier.Tier{"ci": tier.CI, "full": tier.Full, "studies": tier.Full}
+	for group, level := range groups {
+		files, _ := fs.Glob(repository, ".ci/stages/"+group+"/*")
 		for _, name := range files {
 			stages[level] += readFile(t, repository, name)
 		}
@@ -41,7 +42,7 @@ func TestEveryTestBelongsToATier(t *testing.T) {
 	for _, s := range tier.Suites() {
 		call := regexp.MustCompile(`(?m)^[^#\n]*\brun(tests|_suite|_alone) ` + string(s) + `\b`)
 		if !call.MatchString(stages[s.Tier()]) {
-			t.Errorf("no file in .ci/stages/%s runs the suite %s", s.Tier(), s)
+			t.Errorf("no stage of the tier %s runs the suite %s", s.Tier(), s)
 		}
 		if !slices.ContainsFunc(tests, func(t test) bool { return slices.Contains(t.suites, s) }) {
 			t.Errorf("the suite %s has no test", s)

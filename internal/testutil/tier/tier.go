@@ -3,7 +3,7 @@
 //
 //	unit (default)  go test ./...   needs only Go, and passes on a slow or busy machine
 //	ci              .ci/run         adds long-running tests and those that need other programs
-//	full            .ci/run full    adds the rest
+//	full            .ci/run full    adds the rest; .ci/run studies runs its longest suites
 //
 // A test belongs to the unit tier unless it requires a suite:
 //
@@ -73,7 +73,8 @@ const (
 	Soak            Suite = "soak"            // waits in real time, or tries many more cases
 	Limits          Suite = "limits"          // asserts time or memory limits; needs an idle machine
 	Scale           Suite = "scale"           // large files, models and fleets
-	Network         Suite = "network"         // tests slow or idle connections in real time
+	Network         Suite = "network"         // tests slow or broken connections in real time
+	Idle            Suite = "idle"            // measures idle nodes for half an hour
 	Quality         Suite = "quality"         // trains for minutes to check a model's metrics
 	Datasets        Suite = "datasets"        // needs the public data sets in CHOIR_DATA
 	Disks           Suite = "disks"           // mounts small file systems
@@ -89,8 +90,8 @@ const (
 
 var (
 	ciSuites   = []Suite{Long, Programs, Python, Flower, MLflow, Upgrade}
-	fullSuites = []Suite{Soak, Limits, Scale, Network, Quality, Datasets, Disks, Deploy, Processors,
-		Library, Packages, Microcontroller, Web, Encoders, Graphs}
+	fullSuites = []Suite{Soak, Limits, Scale, Network, Idle, Quality, Datasets, Disks, Deploy,
+		Processors, Library, Packages, Microcontroller, Web, Encoders, Graphs}
 )
 
 // Suites returns all suites.
