@@ -1,11 +1,10 @@
-package choir_test
+package repocheck
 
 import (
 	"bytes"
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -31,7 +30,7 @@ var (
 // Every relative link in Markdown, and every path under docs that any file mentions, points to an
 // existing file and heading. The index lists every page.
 func TestDocsReferencesResolve(t *testing.T) {
-	for _, fault := range docsFaults(t, os.DirFS(".")) {
+	for _, fault := range docsFaults(t, repository) {
 		t.Error(fault)
 	}
 }
@@ -118,7 +117,7 @@ func textFiles(t *testing.T, tree fs.FS) map[string]string {
 		if d.IsDir() && (hidden || made) {
 			return fs.SkipDir
 		}
-		if !d.Type().IsRegular() || name == "docs_test.go" {
+		if !d.Type().IsRegular() || name == "internal/repocheck/docs_test.go" {
 			return nil
 		}
 		if info, err := d.Info(); err != nil || info.Size() > 1<<20 {

@@ -1,4 +1,4 @@
-package choir_test
+package repocheck
 
 import (
 	"go/ast"

@@ -1,4 +1,4 @@
-package choir_test
+package repocheck
 
 import (
 	"go/ast"
@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"go/types"
 	"io/fs"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,17 +31,17 @@ func TestNoBranchOnMessageText(t *testing.T) {
 	files, used := token.NewFileSet(), map[string]bool{}
 	skipped := []string{".git", "node_modules", "testdata", "testutil", "nodetest", "fedtest",
 		"fixture"}
-	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(repository, ".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case entry.IsDir() && slices.Contains(skipped, entry.Name()):
 			return fs.SkipDir
 		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"),
-			filepath.ToSlash(path) == "internal/reasons/legacy.go":
+			path == "internal/reasons/legacy.go":
 			return nil
 		}
-		file, err := parser.ParseFile(files, path, nil,
+		file, err := parser.ParseFile(files, path, regularFile(t, path),
 			parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil || ast.IsGenerated(file) {
 			return err

@@ -1,9 +1,8 @@
-package choir_test
+package repocheck
 
 import (
 	"bytes"
 	"cmp"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,17 +46,4 @@ func TestDocsStateThePinnedVersions(t *testing.T) {
 	if len(stated) == 0 || !slices.Equal(stated, pinned) {
 		t.Errorf("docs/how-to/trainer.md states\n%q, and the pins are\n%q", stated, pinned)
 	}
-}
-
-func regularFile(t *testing.T, path string) []byte {
-	t.Helper()
-	info, err := os.Lstat(path)
-	if err != nil || !info.Mode().IsRegular() {
-		t.Fatalf("%s is not a regular file: %v", path, err)
-	}
-	body, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return body
 }

@@ -1,14 +1,11 @@
-package choir_test
+package repocheck
 
 import (
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io/fs"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -21,31 +18,6 @@ func TestIfHeadsHideNoStatement(t *testing.T) {
 				files.Position(hidden.Pos()))
 		}
 	})
-}
-
-// walkSources parses each handwritten Go file, and passes it to visit with its path.
-func walkSources(t *testing.T, visit func(files *token.FileSet, path string, file *ast.File)) {
-	t.Helper()
-	files := token.NewFileSet()
-	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules"):
-			return fs.SkipDir
-		case !strings.HasSuffix(path, ".go"):
-			return nil
-		}
-		file, err := parser.ParseFile(files, path, nil,
-			parser.ParseComments|parser.SkipObjectResolution)
-		if err == nil && !ast.IsGenerated(file) {
-			visit(files, filepath.ToSlash(path), file)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestHiddenStatements(t *testing.T) {

@@ -1,7 +1,6 @@
-package choir_test
+package repocheck
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,11 +15,7 @@ var shellComment = regexp.MustCompile(`(^|\s)#.*`)
 func TestChineseReadmeHasSameCommands(t *testing.T) {
 	var code [2][]string
 	for i, name := range []string{"README.md", "README.zh-CN.md"} {
-		page, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		code[i] = codeLines(string(page))
+		code[i] = codeLines(string(regularFile(t, name)))
 	}
 	english, chinese := code[0], code[1]
 	if !slices.Contains(english, "go test ./...") {

@@ -1,7 +1,6 @@
-package choir_test
+package repocheck
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +14,7 @@ func TestProgramsCannotSeedTheirSecrets(t *testing.T) {
 		".FromStream":    {"simulate/federation/nodes.go"},
 		"protect.Seeded": {"simulate/federation/nodes.go", "simulate/private.go"},
 	}
-	for name, text := range textFiles(t, os.DirFS(".")) {
+	for name, text := range textFiles(t, repository) {
 		product := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") &&
 			!under(name, "internal/testutil")
 		for call, allowed := range seeding {

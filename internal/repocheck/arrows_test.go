@@ -1,21 +1,10 @@
-package choir_test
+package repocheck
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
-	"io"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-
-	"choir.example/internal/testutil/program"
 )
-
-const module = "choir.example/"
 
 // base lists the packages that are independent of models, privacy and messages. Every layer except
 // proto may import them, and they import only each other.
@@ -217,41 +206,6 @@ var contained = map[string][]string{
 		"simulate", "cmd/choir", "cmd/choir/internal/commands/...", "proto/...",
 		"cmd/choir/internal/jobfile",
 		"model/internal/onnx", "model/internal/onnxfile", "internal/job/jobspec"},
-}
-
-type goPackage struct {
-	ImportPath string
-	GoFiles    []string // empty in a directory that contains only tests
-	Imports    []string
-	Deps       []string // direct and indirect dependencies
-}
-
-// listed returns the output of go list for all packages.
-var listed = sync.OnceValues(func() ([]byte, error) {
-	cmd := exec.Command("go", "list", "-json=ImportPath,GoFiles,Imports,Deps", "./...")
-	cmd.Stderr = os.Stderr
-	return cmd.Output()
-})
-
-var tracked sync.Once
-
-func listPackages(t *testing.T) []goPackage {
-	t.Helper()
-	tracked.Do(func() { program.TrackSources(t, "./...") })
-	out, err := listed()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
-	}
-	var all []goPackage
-	for d := json.NewDecoder(bytes.NewReader(out)); ; {
-		var p goPackage
-		if err := d.Decode(&p); errors.Is(err, io.EOF) {
-			return all
-		} else if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, p)
-	}
 }
 
 func TestArrows(t *testing.T) {
