@@ -81,6 +81,9 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	if exited >= 0 {
 		return exited
 	}
+	if misplaced := misplacedCommand(args, err); misplaced != nil {
+		return printError(t.Err, misplaced)
+	}
 	if err != nil {
 		fmt.Fprintf(t.Err, "choir: error: %v\nhint: %s\n", err, usageHint(err))
 		return exitUsage
