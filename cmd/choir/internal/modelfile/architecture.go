@@ -6,8 +6,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
+	"choir.example/internal/config/nearest"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -22,7 +24,10 @@ type ArchitectureFlags struct {
 }
 
 // Read returns the architecture that the flags select. It prints any warnings to the given writer.
-func (f ArchitectureFlags) Read(warnings io.Writer) (model.Spec, error) {
+// otherNames are the models that the caller handles itself; errors list them among the choices.
+func (f ArchitectureFlags) Read(warnings io.Writer, otherNames ...string) (model.Spec, error) {
+	known := append(model.Architectures(), otherNames...)
+	slices.Sort(known)
 	_, err := os.Stat(f.Spec)
 	if file := err == nil || strings.ContainsAny(f.Spec, "./"); file {
 		if f.Input != nil || f.Outputs != 0 {
@@ -37,15 +42,23 @@ func (f ArchitectureFlags) Read(warnings io.Writer) (model.Spec, error) {
 			}
 			return m.Network.Spec(), nil
 		}
-		return readSpec(f.Spec)
+		return readSpec(f.Spec, known)
 	}
-	spec, err := model.Named(f.Spec, f.Input, f.Outputs)
-	if err != nil && !IsArchitecture(f.Spec) {
-		return spec, usererr.WithHint(err,
-			"if you meant a file, include a dot or a slash in its path; "+usererr.Suggest(f.Spec,
-				model.Architectures()))
+	if !IsArchitecture(f.Spec) {
+		return model.Spec{}, unknownArchitecture(f.Spec, known)
 	}
-	return spec, err
+	return model.Named(f.Spec, f.Input, f.Outputs)
+}
+
+func unknownArchitecture(name string, known []string) error {
+	hint := "if you meant a file, include a dot or a slash in its path"
+	if name == "baskets" || name == "counts" {
+		hint = "to train this recommender, set recommend: " + name + " in a job file"
+	} else if similar := nearest.Word(name, known); similar != "" {
+		hint += "; " + usererr.DidYouMean(similar)
+	}
+	unknown := &nearest.Unknown{Word: name, Known: known}
+	return usererr.WithHint(fmt.Errorf("architecture %w", unknown), hint)
 }
 
 // IsArchitecture reports whether there is an architecture with this name.
@@ -59,13 +72,13 @@ func IsArchitecture(name string) bool {
 }
 
 // readSpec reads an architecture from a YAML file and checks that it compiles. Errors include the
-// line number.
-func readSpec(path string) (spec model.Spec, err error) {
+// line number. If the file does not exist, the hint lists the known names.
+func readSpec(path string, known []string) (spec model.Spec, err error) {
 	lines, err := yamlfile.ReadLines(path, &spec)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return spec, usererr.WithHint(err,
-				"the built-in architectures are: "+strings.Join(model.Architectures(), ", "))
+				"the built-in architectures are: "+strings.Join(known, ", "))
 		}
 		return spec, err
 	}

@@ -153,7 +153,7 @@ func (c *Command) architecture(t *cli.Terminal) central.Architecture {
 	a := central.Architecture{Name: c.Model}
 	if c.Model != model.TreesName && !modelfile.IsArchitecture(c.Model) {
 		a.ReadSpec = sync.OnceValues(func() (model.Spec, error) {
-			return modelfile.ArchitectureFlags{Spec: c.Model}.Read(t.Err)
+			return modelfile.ArchitectureFlags{Spec: c.Model}.Read(t.Err, model.TreesName)
 		})
 	}
 	return a
