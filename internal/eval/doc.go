@@ -13,8 +13,8 @@
 // and 1. A multiclass label has one logit per class, and its targets are class indexes.
 //
 // Evaluations and reviews cap the log loss of one row at 64 nats. Personal models cap it at 16.1
-// nats, which corresponds to a probability of 1e-7. `choir replay` caps it at 13.8 nats, or a
-// probability of 1e-6.
+// nats, which corresponds to a probability of 1e-7. `choir simulate replay` caps it at 13.8 nats,
+// or a probability of 1e-6.
 //
 // Coordinators repeat decisions based on an Evaluation or on [Moments] when they replay the Raft
 // log, so the integer arithmetic of these two types must never change.

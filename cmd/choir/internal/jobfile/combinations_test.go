@@ -21,6 +21,11 @@ const private = "privacy: {protect: example, epsilon: 3, user: customer}"
 // Trees require tabular data, not the purchase sequences that the table's other columns use.
 const trees = "architecture: {name: trees}"
 
+const external = "architecture: {name: external, model: start.safetensors}"
+
+// window holds the lines that let a private job recur.
+const window = "\nwindow: 30d\nvalidation: rows.csv"
+
 // Each column and row of the table is a line of a job file.
 var (
 	kindsOfJobs = [][2]string{
@@ -31,7 +36,7 @@ var (
 		{"baskets", "recommend: baskets"},
 		{"counts", "recommend: counts"},
 		{"counts and network", "recommend: both"},
-		{"external", "architecture: {name: external, model: start.safetensors}"},
+		{"external", external},
 		{"private network", private},
 		{"masked network", masked},
 	}
@@ -41,7 +46,7 @@ var (
 		"compression: {codec: adaptive}",
 		"strategy: {name: fedprox, mu: 0.1}", "strategy: {name: fedadam}", "strategy: {name: scaffold}",
 		"strategy: {name: q-fedavg, q: 1}", "strategy: {name: fedper, personal_last: 1}",
-		"strategy: {name: feddf}",
+		"strategy: {name: feddyn, alpha: 0.1}", "strategy: {name: feddf}",
 		"strategy: {name: fedbuff}", "robust: {rule: median}", "robust: {rule: fltrust}",
 		"local: {epochs: 2}", "local: {optimiser: {kind: adam}}", "local: {logit_adjustment: true}",
 		"local: {negatives: 2}", "prune: 50%", "student: {name: next-item}", "validation: rows.csv",
@@ -53,12 +58,16 @@ const tableHead = `# Compatibility of settings
 
 Some job settings require capabilities that not every model or privacy mode has. ` +
 	"`choir job submit`" + ` rejects
-such a job and suggests a fix. Each column below is a kind of job; "private" means differential privacy and "masked"
+such a job and suggests a fix. Each column below is a kind of job; "private" means DP-SGD and "masked"
 means secure aggregation. A number refers to the missing capability in the list under the table.
+[Devices](#devices) have a separate table.
 
 `
 
 const tableFoot = `
+A private job can recur if it has a [window](../explanation/differential-privacy.md#jobs-that-recur), which gives each
+day's rows their own budget. It also needs a schema with a key, and public validation rows.
+
 Frozen layers work with every setting. A recurrent network can therefore be trained with differential privacy if its
 recurrent layers are frozen.
 
@@ -76,48 +85,94 @@ These restrictions apply to all models:
 - The asynchronous strategies, fedasync and fedbuff, run only in experiments and cannot use the adaptive codec.
 - In experiments, Byzantine nodes (` + "`fleet.liars`" + `) have the same requirements as robust aggregation rules, and
   ` + "`evaluation.personal.epochs`" + ` has the same requirements as fedper.
+`
 
-<!-- Generated from the code by: CHOIR_TIER=ci CHOIR_TEST_REWRITE=1 go test ./cmd/choir/internal/jobfile -run Combinations -->
+const devicesHead = `
+## Devices
+
+A job for [devices](../how-to/devices.md) has further limits, which depend on its privacy section. The model is a
+network unless the row selects another.
+
+`
+
+const pageFoot = `<!-- Generated from the code by: CHOIR_TIER=ci CHOIR_TEST_REWRITE=1 go test ./cmd/choir/internal/jobfile -run Combinations -->
 `
 
 // TestCombinations submits each pair of settings and checks that docs/reference/combinations.md
 // matches the results.
 func TestCombinations(t *testing.T) {
 	tier.Long.Require(t)
-	dir, table, missing := filesOfJobs(t), "| setting |", []string{}
-	for _, kind := range kindsOfJobs {
-		table += " " + kind[0] + " |"
-	}
-	table += "\n|---|" + strings.Repeat("---|", len(kindsOfJobs)) + "\n"
-	number := func(what string) int {
-		if !slices.Contains(missing, what) {
-			missing = append(missing, what)
+	dir, missing := filesOfJobs(t), []string{}
+	table := tableOf(kindsOfJobs, settingsOfJobs, func(lines string) string {
+		r := refusal(t, dir, lines)
+		if r == nil {
+			return "yes"
 		}
-		return slices.Index(missing, what) + 1
-	}
-	for _, setting := range settingsOfJobs {
-		table += "| `" + strings.Replace(setting, ", epsilon: 3, user: customer", "", 1) + "` |"
-		for _, kind := range kindsOfJobs {
-			if r := refusal(t, dir, together(kind[1], setting)); r != nil {
-				table += fmt.Sprintf(" **no** (%d) |", number(r.Missing))
-			} else {
-				table += " yes |"
-			}
+		if !slices.Contains(missing, r.Missing) {
+			missing = append(missing, r.Missing)
 		}
-		table += "\n"
-	}
-	table += "\n"
+		number := slices.Index(missing, r.Missing) + 1
+		if r.Part.Key == "every" && refusal(t, dir, lines+window) == nil {
+			return fmt.Sprintf("with `window` (%d)", number)
+		}
+		return fmt.Sprintf("**no** (%d)", number)
+	})
 	for i, what := range missing {
 		table += fmt.Sprintf("%d. %s\n", i+1, what)
 	}
 	const path = "../../../../docs/reference/combinations.md"
-	page := tableHead + table + tableFoot
+	page := tableHead + table + tableFoot + devicesHead + devicesTable(t, dir) + pageFoot
 	if tier.Rewrite() {
 		write(t, path, page)
 	}
 	if have, err := os.ReadFile(path); err != nil || string(have) != page {
 		t.Errorf("docs/reference/combinations.md is stale (%v); run this test with CHOIR_TEST_REWRITE=1", err)
 	}
+}
+
+// devicesTable returns the table for device jobs. Most of their limits are not capabilities, so any
+// error counts as a refusal. Run the test with -v to see the reasons.
+func devicesTable(t *testing.T, dir string) string {
+	var kinds [][2]string
+	for _, privacy := range []string{"updates: plain", "updates: masked", "protect: node"} {
+		line := "privacy: {" + strings.Replace(privacy, "node", "node, epsilon: 8", 1) + "}"
+		kinds = append(kinds, [2]string{"`" + privacy + "`", line})
+	}
+	settings := slices.Concat([]string{trees, "recommend: baskets", "recommend: counts",
+		"recommend: both", external}, settingsOfJobs)
+	settings = slices.DeleteFunc(settings, func(s string) bool {
+		return s == private || s == masked || strings.Contains(s, "fedbuff") // only for experiments
+	})
+	return tableOf(kinds, settings, func(lines string) string {
+		if !strings.Contains(lines, "recommend:") && !strings.Contains(lines, "architecture:") {
+			lines += "\nrecommend: neural"
+		}
+		err := submit(t, dir, lines+"\npopulation: devices")
+		if err == nil {
+			return "yes"
+		}
+		t.Logf("%q: %v", lines, err)
+		return "**no**"
+	})
+}
+
+// tableOf returns a Markdown table. cell receives the lines of each job file.
+func tableOf(kinds [][2]string, settings []string, cell func(lines string) string) string {
+	table := "| setting |"
+	for _, kind := range kinds {
+		table += " " + kind[0] + " |"
+	}
+	table += "\n|---|" + strings.Repeat("---|", len(kinds)) + "\n"
+	shorten := strings.NewReplacer(", epsilon: 3, user: customer", "",
+		", model: start.safetensors", "")
+	for _, setting := range settings {
+		table += "| `" + shorten.Replace(setting) + "` |"
+		for _, kind := range kinds {
+			table += " " + cell(together(kind[1], setting)) + " |"
+		}
+		table += "\n"
+	}
+	return table + "\n"
 }
 
 func TestNoJobTrainsAForest(t *testing.T) {
@@ -140,9 +195,16 @@ func together(a, b string) string {
 	return a + "\n" + b
 }
 
-// refusal reads a job as choir job submit does and returns the conflict, if any. Any other error
-// fails the test.
+// refusal returns a job's conflict, if any. Any other error fails the test.
 func refusal(t *testing.T, dir, lines string) (r *capability.ConflictError) {
+	if err := submit(t, dir, lines); err != nil && !errors.As(err, &r) {
+		t.Errorf("%q: %v", lines, err)
+	}
+	return r
+}
+
+// submit validates a job as choir job submit does.
+func submit(t *testing.T, dir, lines string) error {
 	path := filepath.Join(dir, "job.yaml")
 	schema := "schema.yaml"
 	if strings.Contains(lines, trees) {
@@ -156,10 +218,7 @@ func refusal(t *testing.T, dir, lines string) (r *capability.ConflictError) {
 		s.Spec.Validation = slices.Repeat([]byte{1}, len(state.Digest{}))
 		err = state.CheckSpec(s.Spec)
 	}
-	if err != nil && !errors.As(err, &r) {
-		t.Errorf("%q: %v", lines, err)
-	}
-	return r
+	return err
 }
 
 func filesOfJobs(t *testing.T) string {
@@ -172,7 +231,7 @@ unit: purchase
 label: item
 columns:
   - {name: customer, kind: id, hashed: true, owner: true, required: true}
-  - {name: at, kind: time, required: true}
+  - {name: at, kind: time, required: true, key: true}
   - {name: history, kind: sequence, length: 2, max: 3, of: item, by: customer}
   - {name: item, kind: id, required: true, categories: [a, b, c]}
 `)
