@@ -78,6 +78,22 @@ func TestHelpFitsAScreen(t *testing.T) {
 	}
 }
 
+func TestLargeCommandsGroupTheirFlags(t *testing.T) {
+	const maxFlags = 12
+	for _, leaf := range commands(t) {
+		_, groups := flagsByHeading(leaf)
+		for heading, flags := range groups {
+			if len(flags) > maxFlags {
+				t.Errorf("%s has %d flags with group:%q; divide them into groups of at most %d",
+					leaf.FullPath(), len(flags), heading, maxFlags)
+			}
+			if heading != "" && !strings.HasSuffix(heading, ":") {
+				t.Errorf("%s: the heading %q lacks a colon", leaf.FullPath(), heading)
+			}
+		}
+	}
+}
+
 func TestOtherWaysToAskForHelp(t *testing.T) {
 	for typed, means := range map[string]string{
 		"help": "--help", "-h": "--help", "help job": "job --help", "help help": "--help",

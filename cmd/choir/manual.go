@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -56,11 +57,30 @@ func (p *roff) command(n *kong.Node) {
 	for _, arg := range n.Positional {
 		p.item(arg.Summary(), arg.Help)
 	}
-	for _, flag := range n.Flags {
-		if !flag.Hidden && flag.Name != "help" {
+	headings, flags := flagsByHeading(n)
+	for _, heading := range headings {
+		p.paragraph(heading)
+		for _, flag := range flags[heading] {
 			p.item(flag.String(), flag.Help)
 		}
 	}
+}
+
+// flagsByHeading groups a command's visible flags as --help does. The first heading is empty, and
+// has the flags without a group.
+func flagsByHeading(n *kong.Node) (headings []string, flags map[string][]*kong.Flag) {
+	headings, flags = []string{""}, map[string][]*kong.Flag{}
+	for _, flag := range n.Flags {
+		if flag.Hidden || flag.Name == "help" {
+			continue
+		}
+		heading := flag.Tag.Group
+		if !slices.Contains(headings, heading) {
+			headings = append(headings, heading)
+		}
+		flags[heading] = append(flags[heading], flag)
+	}
+	return headings, flags
 }
 
 // paragraph writes a paragraph. Tables and examples keep their line breaks; man reflows other text.

@@ -19,6 +19,7 @@ func TestManual(t *testing.T) {
 			t.Errorf("the page does not explain %s", leaf.FullPath())
 		}
 	}
+	holds(t, "the page", out, []string{".PP\nTrees:\n.TP\n.B " + escapeRoff("--trees")})
 	man, err := exec.LookPath("man")
 	if err != nil {
 		tier.Unsupported(t, "the syntax is not checked: %v", err)

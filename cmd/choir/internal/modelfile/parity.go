@@ -23,8 +23,8 @@ import (
 // the same as the original. They supply the original model's predictions and describe how that
 // model encodes categories.
 type ParityFlags struct {
-	Answers string   `help:"The original model's predictions for the validation rows, as a CSV or .npy file or as a column of the validation file. For class probabilities, separate the columns with commas. For a recommender, give the top items and their scores. The model is rejected if choir's predictions differ." placeholder:"FILE|COLUMN"`
-	Codes   []string `help:"Category columns whose values the model reads as numbers: store 205 is passed as 205, not as its position in the schema's list of categories. Default: inferred from --answers, otherwise none." placeholder:"COLUMN"`
+	Answers string   `help:"The original model's predictions for the validation rows, as a CSV or .npy file or as a column of the validation file. For class probabilities, separate the columns with commas. For a recommender, give the top items and their scores. The model is rejected if choir's predictions differ." placeholder:"FILE|COLUMN" group:"Imported models:"`
+	Codes   []string `help:"Category columns whose values the model reads as numbers: store 205 is passed as 205, not as its position in the schema's list of categories. Default: inferred from --answers, otherwise none." placeholder:"COLUMN" group:"Imported models:"`
 }
 
 // Given reports whether any of the flags is set.

@@ -20,7 +20,7 @@ import (
 
 // BadRowsFlag defines the --bad-rows flag.
 type BadRowsFlag struct {
-	BadRows string `help:"Write all bad rows to this CSV file, with the columns file, line, column and cause." placeholder:"FILE" type:"path"`
+	BadRows string `help:"Write all bad rows to this CSV file, with the columns file, line, column and cause." placeholder:"FILE" type:"path" group:"Data validation:"`
 }
 
 // BadRows writes the --bad-rows file, a CSV table of all errors found in the data files. The file

@@ -23,17 +23,17 @@ import (
 // Flags holds the command-line flags that describe the format of a data file. The same options have
 // the same names in configuration files.
 type Flags struct {
-	Separator    string `help:"CSV field separator: a character, or tab. Default: detected from the header." placeholder:"CHAR"`
-	Numbers      string `help:"Number format of the file. Pass one of these examples: 1249.5 or 1249,5 or 1,249.5 or 1.249,5. Required if the file is ambiguous." placeholder:"EXAMPLE"`
-	DecimalComma bool   `help:"The same as --numbers 1249,5."`
-	Dates        string `help:"Order of day and month in dates such as 03/04/2026: day-first or month-first. Required unless a date near the start of the file is unambiguous." placeholder:"ORDER"`
-	Zone         string `help:"Time zone for dates that have none, such as Asia/Shanghai or +08:00. Default: the zone of the table or schema, otherwise UTC." placeholder:"ZONE"`
-	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field is always a missing value." placeholder:"WORDS"`
-	Positive     string `help:"The label value that means true, for a boolean label. For example, pass ja for the values ja and nein, or 2 for the values 1 and 2. When a schema is drafted, this may be several of the label's values, separated by commas." placeholder:"WORD"`
-	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME"`
-	Sheet        string `help:"The sheet to read from an .xlsx file. Required if several sheets contain data." placeholder:"NAME"`
-	SkipBad      int    `help:"Skip up to N bad rows. If there are more, the command fails." placeholder:"N"`
-	AsIs         bool   `help:"Accept the file despite validation warnings, such as a sudden change of scale or a row that looks like a total."`
+	Separator    string `help:"CSV field separator: a character, or tab. Default: detected from the header." placeholder:"CHAR" group:"Data file format:"`
+	Numbers      string `help:"Number format of the file. Pass one of these examples: 1249.5 or 1249,5 or 1,249.5 or 1.249,5. Required if the file is ambiguous." placeholder:"EXAMPLE" group:"Data file format:"`
+	DecimalComma bool   `help:"The same as --numbers 1249,5." group:"Data file format:"`
+	Dates        string `help:"Order of day and month in dates such as 03/04/2026: day-first or month-first. Required unless a date near the start of the file is unambiguous." placeholder:"ORDER" group:"Data file format:"`
+	Zone         string `help:"Time zone for dates that have none, such as Asia/Shanghai or +08:00. Default: the zone of the table or schema, otherwise UTC." placeholder:"ZONE" group:"Data file format:"`
+	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field is always a missing value." placeholder:"WORDS" group:"Data file format:"`
+	Positive     string `help:"The label value that means true, for a boolean label. For example, pass ja for the values ja and nein, or 2 for the values 1 and 2. When a schema is drafted, this may be several of the label's values, separated by commas." placeholder:"WORD" group:"Data file format:"`
+	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME" group:"Data file format:"`
+	Sheet        string `help:"The sheet to read from an .xlsx file. Required if several sheets contain data." placeholder:"NAME" group:"Data file format:"`
+	SkipBad      int    `help:"Skip up to N bad rows. If there are more, the command fails." placeholder:"N" group:"Data validation:"`
+	AsIs         bool   `help:"Accept the file despite validation warnings, such as a sudden change of scale or a row that looks like a total." group:"Data validation:"`
 }
 
 func (f *Flags) options(format string) dialects.Options {

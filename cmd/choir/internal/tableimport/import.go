@@ -30,18 +30,18 @@ type Command struct {
 	localnode.Flag
 	cli.OutputFlag
 	File   string `arg:"" help:"A data file, a directory of Parquet parts or images, or an IDX image file (with --labels). Use - for standard input." type:"path"`
-	Format string `help:"File format: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected. Parquet and .xlsx are always detected." enum:"idx,csv,jsonl,text," default:""`
 	Schema string `help:"Schema file (YAML or JSON) that describes the columns. The schema's name selects the table, which is created if it does not exist." placeholder:"FILE" type:"path"`
 	TableFlag
 	AllTables bool `help:"Import the file into every table whose columns it has, such as one table for each label."`
 
-	Part   string `help:"Put all rows into one split: train, validation or held. Default: divide the rows according to --shares." enum:"train,validation,held," default:""`
-	Shares string `help:"Percentages of rows for train/validation/held. Default: 80/20/0, or 80/10/10 with testSplit." placeholder:"N/N/N"`
-	Labels string `help:"The IDX file of labels. FILE is then the IDX file of images." placeholder:"FILE" type:"path"`
+	Part   string `help:"Put all rows into one split: train, validation or held. Default: divide the rows according to --shares." enum:"train,validation,held," default:"" group:"Splits:"`
+	Shares string `help:"Percentages of rows for train/validation/held. Default: 80/20/0, or 80/10/10 with testSplit." placeholder:"N/N/N" group:"Splits:"`
+	Format string `help:"File format: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected. Parquet and .xlsx are always detected." enum:"idx,csv,jsonl,text," default:"" group:"Data file format:"`
+	Labels string `help:"The IDX file of labels. FILE is then the IDX file of images." placeholder:"FILE" type:"path" group:"Data file format:"`
 	rowsfile.Flags
 	rowsfile.BadRowsFlag
 
-	AllowOverlap bool `help:"For a table without a key: import the file even if it repeats earlier rows. A node with a privacy policy otherwise rejects such a file."`
+	AllowOverlap bool `help:"For a table without a key: import the file even if it repeats earlier rows. A node with a privacy policy otherwise rejects such a file." group:"Data validation:"`
 	DryRun       bool `help:"Show what the import would do, or why it would be rejected, without changing anything."`
 
 	// RefuseOverlap makes the import reject a file that repeats rows of earlier imports. This

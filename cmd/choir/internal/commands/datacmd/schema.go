@@ -30,12 +30,12 @@ type schemaCommand struct {
 	Yes    bool   `help:"For --accept: do not ask for confirmation."`
 	All    bool   `help:"Also show rare values and values that look like personal data. If a table sets grow: true, imports can add such values to its schema."`
 	Draft  string `help:"Infer and print a draft schema for a CSV, JSON Lines, Parquet or .xlsx file, or for a directory of Parquet files or images. No node is needed." placeholder:"FILE" type:"path"`
-	Format string `help:"Format of the --draft file: csv or jsonl. Default: detected automatically." enum:"csv,jsonl," default:""`
 
-	Label   string `help:"For --draft: the column to predict. Default: inferred from the data." placeholder:"COLUMN"`
-	NodesBy string `help:"For --draft: a column that identifies each row's node. The schema ignores this column." placeholder:"COLUMN"`
-	Encoder string `help:"For --draft: the name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
+	Label   string `help:"For --draft: the column to predict. Default: inferred from the data." placeholder:"COLUMN" group:"Label and time:"`
+	NodesBy string `help:"For --draft: a column that identifies each row's node. The schema ignores this column." placeholder:"COLUMN" group:"Columns:"`
+	Encoder string `help:"For --draft: the name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME" group:"Columns:"`
 	rowsfile.DraftFlags
+	Format string `help:"Format of the --draft file: csv or jsonl. Default: detected automatically." enum:"csv,jsonl," default:"" group:"Data file format:"`
 	rowsfile.Flags
 }
 

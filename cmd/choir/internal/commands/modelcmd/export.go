@@ -33,8 +33,8 @@ type exportCommand struct {
 
 	MissingBooleans bool `help:"For onnx: make optional boolean inputs float32, with NaN for a missing value."`
 
-	Schema     string `help:"For an imported model: the schema of its input rows. Requires --validation." placeholder:"FILE" type:"path"`
-	Validation string `help:"With --schema: public rows from which to compute the model's feature statistics." placeholder:"FILE" type:"path"`
+	Schema     string `help:"For an imported model: the schema of its input rows. Requires --validation." placeholder:"FILE" type:"path" group:"Imported models:"`
+	Validation string `help:"With --schema: public rows from which to compute the model's feature statistics." placeholder:"FILE" type:"path" group:"Imported models:"`
 	modelfile.ParityFlags
 	rowsfile.Flags
 

@@ -42,10 +42,10 @@ type pushCommand struct {
 	Like       string       `help:"Use the architecture, schema and statistics of this existing release for the weights in the file." placeholder:"RELEASE" identifier:""`
 	Schema     string       `help:"For an imported model or --teacher-outputs: the schema of the model's input rows. An ONNX graph also requires --validation." placeholder:"FILE" type:"path"`
 	Validation string       `help:"Public rows to evaluate the variants on. Default: nodes evaluate the variants on their own rows." placeholder:"FILE" type:"path"`
-	Canary     cli.Percent  `help:"Roll out to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
-	Alert      *float64     `help:"Flag a prediction as an alert at or above this probability; 0 disables alerts. Default: the value in the model file, or else the value of the served release." placeholder:"P"`
-	Unsure     *float64     `help:"Abstain from predicting a class if the highest probability is below this value; 0 never abstains. Default: the value in the model file, or else the value of the served release." placeholder:"P"`
-	Prune      *cli.Percent `help:"Also release pruned-int8 with this share of the weights removed; 0% skips it. Default: as in the served release, or 50% for the first release of an .onnx file." placeholder:"SHARE"`
+	Canary     cli.Percent  `help:"Roll out to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE" group:"Release:"`
+	Alert      *float64     `help:"Flag a prediction as an alert at or above this probability; 0 disables alerts. Default: the value in the model file, or else the value of the served release." placeholder:"P" group:"Release:"`
+	Unsure     *float64     `help:"Abstain from predicting a class if the highest probability is below this value; 0 never abstains. Default: the value in the model file, or else the value of the served release." placeholder:"P" group:"Release:"`
+	Prune      *cli.Percent `help:"Also release pruned-int8 with this share of the weights removed; 0% skips it. Default: as in the served release, or 50% for the first release of an .onnx file." placeholder:"SHARE" group:"Release:"`
 	modelfile.ParityFlags
 	StudentFlags
 	rowsfile.Flags

@@ -17,11 +17,11 @@ import (
 // StudentFlags are the flags that configure distillation: the student's architecture and its
 // training data.
 type StudentFlags struct {
-	Student        string `help:"The student's architecture: hidden layer widths such as 64,32, a name such as mobile, a YAML file in the format of a job file's student section, or none. Default: chosen from the schema." placeholder:"ARCHITECTURE"`
-	StudentEpochs  uint32 `help:"Number of epochs to train the student. Default: 15. With --teacher-outputs, the default is higher for a small data set, and lower for a recommender with many rows." placeholder:"N"`
-	Public         string `help:"Rows to distil the student on. They need no labels." placeholder:"FILE" type:"path"`
-	TeacherOutputs string `help:"A CSV or .npy file with the teacher's prediction for each row of --public (or of --validation, if there is no --public). The teacher can be any model. Use this flag instead of a model file." placeholder:"FILE" type:"path"`
-	TeacherGives   string `help:"Whether --teacher-outputs contains logits or probabilities. Applies to classifiers and recommenders. Default: detected from the values." enum:"logits,probabilities," default:""`
+	Student        string `help:"The student's architecture: hidden layer widths such as 64,32, a name such as mobile, a YAML file in the format of a job file's student section, or none. Default: chosen from the schema." placeholder:"ARCHITECTURE" group:"Distillation:"`
+	StudentEpochs  uint32 `help:"Number of epochs to train the student. Default: 15. With --teacher-outputs, the default is higher for a small data set, and lower for a recommender with many rows." placeholder:"N" group:"Distillation:"`
+	Public         string `help:"Rows to distil the student on. They need no labels." placeholder:"FILE" type:"path" group:"Distillation:"`
+	TeacherOutputs string `help:"A CSV or .npy file with the teacher's prediction for each row of --public (or of --validation, if there is no --public). The teacher can be any model. Use this flag instead of a model file." placeholder:"FILE" type:"path" group:"Distillation:"`
+	TeacherGives   string `help:"Whether --teacher-outputs contains logits or probabilities. Applies to classifiers and recommenders. Default: detected from the values." enum:"logits,probabilities," default:"" group:"Distillation:"`
 }
 
 // noStudent is the value of --student that disables distillation.

@@ -28,20 +28,20 @@ import (
 
 // Command is `choir predict`.
 type Command struct {
-	serverFlag
+	serverFlag `group:"Connection:"`
 	cli.OutputFlag
 	Name       string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
 	Reasons    bool     `help:"Also list the inputs that contributed most to the prediction."`
 	Shared     bool     `help:"Use the federated model, even if the node has a personal model."`
-	Items      int      `short:"k" default:"10" help:"Number of items to recommend."`
-	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM"`
-	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM"`
-	OnlyNew    bool     `help:"Recommend only items that the customer has not bought before."`
+	Items      int      `short:"k" default:"10" help:"Number of items to recommend." group:"Recommendations:"`
+	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`
+	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM" group:"Recommendations:"`
+	OnlyNew    bool     `help:"Recommend only items that the customer has not bought before." group:"Recommendations:"`
 	Values     []string `arg:"" optional:"" help:"A data file, - for standard input, or KEY=VALUE for each input. Omitted inputs are treated as missing values." placeholder:"FILE|KEY=VALUE"`
 
-	Format string        `help:"Format of the data file: csv, jsonl or text. By default, csv and jsonl are detected; text must be specified." enum:"csv,jsonl,text," default:""`
 	Schema string        `help:"For a model file: the table's schema, whose column aliases and time zone are then applied to the data file." placeholder:"FILE" type:"path"`
-	Wait   time.Duration `help:"How long to wait for the node and its model. Default for a data file: 15s for the node, 2m for its first model." placeholder:"DURATION"`
+	Wait   time.Duration `help:"How long to wait for the node and its model. Default for a data file: 15s for the node, 2m for its first model." placeholder:"DURATION" group:"Connection:"`
+	Format string        `help:"Format of the data file: csv, jsonl or text. By default, csv and jsonl are detected; text must be specified." enum:"csv,jsonl,text," default:"" group:"Data file format:"`
 	rowsfile.Flags
 
 	// node is the client for the node's prediction server. It is reused from one batch to the next.

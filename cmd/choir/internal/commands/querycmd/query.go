@@ -21,16 +21,16 @@ type Command struct {
 	Output string `short:"o" help:"Output format: ${enum}." enum:"table,json,csv" default:"table"`
 
 	Schema    string    `help:"Schema of the nodes' table." type:"path" placeholder:"FILE"`
-	By        []string  `help:"Group by one or two categorical or boolean columns, or by day." placeholder:"COLUMN"`
-	Count     bool      `help:"Count rows. All other statistics include the count too."`
-	Sum       []string  `help:"Sum these columns." placeholder:"COLUMN"`
-	Mean      []string  `help:"Average these columns." placeholder:"COLUMN"`
-	Median    []string  `help:"Compute the median of these columns." placeholder:"COLUMN"`
-	Quantiles []string  `help:"Compute quantiles of these columns." placeholder:"COLUMN"`
-	Percent   []float64 `help:"Percentiles for --quantiles, from 1 to 99. Default: 25,50,75." placeholder:"P"`
-	Where     []string  `help:"Include only rows with this value. Repeat the flag with the same column to match any of several values." sep:"none" placeholder:"COLUMN=VALUE"`
-	From      string    `help:"Include only rows from this day on, such as 2026-03-01." placeholder:"DAY"`
-	To        string    `help:"Include only rows up to and including this day." placeholder:"DAY"`
+	By        []string  `help:"Group by one or two categorical or boolean columns, or by day." placeholder:"COLUMN" group:"Statistics:"`
+	Count     bool      `help:"Count rows. All other statistics include the count too." group:"Statistics:"`
+	Sum       []string  `help:"Sum these columns." placeholder:"COLUMN" group:"Statistics:"`
+	Mean      []string  `help:"Average these columns." placeholder:"COLUMN" group:"Statistics:"`
+	Median    []string  `help:"Compute the median of these columns." placeholder:"COLUMN" group:"Statistics:"`
+	Quantiles []string  `help:"Compute quantiles of these columns." placeholder:"COLUMN" group:"Statistics:"`
+	Percent   []float64 `help:"Percentiles for --quantiles, from 1 to 99. Default: 25,50,75." placeholder:"P" group:"Statistics:"`
+	Where     []string  `help:"Include only rows with this value. Repeat the flag with the same column to match any of several values." sep:"none" placeholder:"COLUMN=VALUE" group:"Filters:"`
+	From      string    `help:"Include only rows from this day on, such as 2026-03-01." placeholder:"DAY" group:"Filters:"`
+	To        string    `help:"Include only rows up to and including this day." placeholder:"DAY" group:"Filters:"`
 
 	MinimumCohort uint32 `help:"Minimum number of nodes that must respond. Default: 2." default:"2" placeholder:"N"`
 	Purpose       string `help:"The purpose of the query, for officers and auditors." placeholder:"TEXT"`

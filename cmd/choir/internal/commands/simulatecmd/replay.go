@@ -27,11 +27,11 @@ type replayCommand struct {
 	cli.OutputFlag
 	File     string `arg:"" help:"Data file: CSV, JSON lines, Parquet or .xlsx, optionally gzipped; or a directory of Parquet files." type:"path"`
 	Label    string `help:"The column to predict. Default: inferred from the file." placeholder:"COLUMN"`
-	Every    string `help:"Length of a period, such as 1d, 7d, month or year, or a number if the time column is numeric. Default: 1d, or 1 for a numeric column. The default is increased if it would give more than 400 periods." placeholder:"LENGTH"`
-	From     string `help:"The first period to evaluate, such as 2026-03-01 or 1996. Default: the period after the first fifth of the rows." placeholder:"WHEN"`
-	Feedback bool   `help:"After a period is evaluated, send its outcomes to the nodes as feedback on their predictions, instead of importing its rows."`
-	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by. A forecast has at most one for each series." placeholder:"N"`
-	NodesBy  string `help:"The column that assigns each row to a node, such as the shop. Default: rows are assigned at random, keeping customers and series together." placeholder:"COLUMN"`
+	Every    string `help:"Length of a period, such as 1d, 7d, month or year, or a number if the time column is numeric. Default: 1d, or 1 for a numeric column. The default is increased if it would give more than 400 periods." placeholder:"LENGTH" group:"Periods:"`
+	From     string `help:"The first period to evaluate, such as 2026-03-01 or 1996. Default: the period after the first fifth of the rows." placeholder:"WHEN" group:"Periods:"`
+	Feedback bool   `help:"After a period is evaluated, send its outcomes to the nodes as feedback on their predictions, instead of importing its rows." group:"Periods:"`
+	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by. A forecast has at most one for each series." placeholder:"N" group:"Federation:"`
+	NodesBy  string `help:"The column that assigns each row to a node, such as the shop. Default: rows are assigned at random, keeping customers and series together." placeholder:"COLUMN" group:"Federation:"`
 	Model    string `help:"Model to train with default settings: network, trees, or counts (for recommenders). Default: the basket recommender for a purchase log, trees for a forecast, and otherwise network." enum:"network,trees,counts," default:""`
 	Job      string `help:"Train with this job file instead of --model. The job runs after each period, regardless of its 'every' setting." placeholder:"FILE" type:"path"`
 	Schema   string `help:"Use this schema. Default: the schema of --job, or one inferred from the whole file." placeholder:"FILE" type:"path"`
@@ -39,11 +39,11 @@ type replayCommand struct {
 	Out      string `help:"Write the output files to DIR. Default: the data file's name followed by -replay." placeholder:"DIR"`
 	Force    bool   `help:"Overwrite the files of an earlier replay."`
 	Verbose  bool   `help:"Print the logs of nodes and coordinators."`
-	Format   string `help:"File format: csv or jsonl. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl," default:""`
 	rowsfile.DraftFlags
+	Format string `help:"File format: csv or jsonl. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl," default:"" group:"Data file format:"`
 	rowsfile.Flags
 
-	Coordinators int `help:"Number of coordinators, 1 to 7. One is the fastest." default:"1"`
+	Coordinators int `help:"Number of coordinators, 1 to 7. One is the fastest." default:"1" group:"Federation:"`
 }
 
 // Help returns the detailed text for --help.

@@ -9,10 +9,10 @@ import (
 
 // scheduleFlags holds the flags that set the learning rate schedule.
 type scheduleFlags struct {
-	Schedule   string  `help:"Learning rate schedule: ${enum}." enum:"constant,step,cosine" default:"constant"`
-	StepEpochs int     `help:"With --schedule step: number of epochs between reductions of the learning rate." placeholder:"N"`
-	StepFactor float64 `help:"With --schedule step: factor by which the rate is multiplied, more than 0 and less than 1." placeholder:"FACTOR"`
-	Warmup     int     `help:"Number of initial steps over which the learning rate rises linearly, with any schedule. Default: no warm-up." placeholder:"STEPS"`
+	Schedule   string  `help:"Learning rate schedule: ${enum}." enum:"constant,step,cosine" default:"constant" group:"Learning rate schedule:"`
+	StepEpochs int     `help:"With --schedule step: number of epochs between reductions of the learning rate." placeholder:"N" group:"Learning rate schedule:"`
+	StepFactor float64 `help:"With --schedule step: factor by which the rate is multiplied, more than 0 and less than 1." placeholder:"FACTOR" group:"Learning rate schedule:"`
+	Warmup     int     `help:"Number of initial steps over which the learning rate rises linearly, with any schedule. Default: no warm-up." placeholder:"STEPS" group:"Learning rate schedule:"`
 }
 
 // schedule returns the learning rate schedule that the flags describe.

@@ -27,27 +27,27 @@ const maxEpochs = 1_000_000
 // Command implements `choir train`.
 type Command struct {
 	cli.OutputFlag
-	Data   string `help:"Training data: shoppers (built in); mnist, fashion-mnist, banking77, tinyshakespeare or online-retail (with --from); or a data file, or a directory of Parquet files or images (with --schema)." placeholder:"NAME|FILE" required:""`
-	From   string `help:"Directory that contains the downloaded files of a public data set." placeholder:"DIR" type:"path"`
-	Test   string `help:"Data file with the test rows. Default: hold out a fifth of --data." placeholder:"FILE" type:"path"`
-	Schema string `help:"Schema that describes the columns of the data file, in YAML or JSON." placeholder:"FILE" type:"path"`
-	Format string `help:"Format of the data file: csv, jsonl or text. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl,text," default:""`
-	rowsfile.Flags
-	rowsfile.BadRowsFlag
+	Data      string   `help:"Training data: shoppers (built in); mnist, fashion-mnist, banking77, tinyshakespeare or online-retail (with --from); or a data file, or a directory of Parquet files or images (with --schema)." placeholder:"NAME|FILE" required:""`
+	From      string   `help:"Directory that contains the downloaded files of a public data set." placeholder:"DIR" type:"path"`
+	Test      string   `help:"Data file with the test rows. Default: hold out a fifth of --data." placeholder:"FILE" type:"path"`
+	Schema    string   `help:"Schema that describes the columns of the data file, in YAML or JSON." placeholder:"FILE" type:"path"`
 	Model     string   `help:"Model architecture: trees, the name of a built-in network, or a YAML file; see choir model describe." placeholder:"NAME|FILE" required:""`
-	Inputs    string   `help:"How a network encodes numeric columns: standard (one standardised input) or piecewise (piecewise-linear between quantiles). Default: standard." enum:"standard,piecewise," default:"" placeholder:"KIND"`
-	Epochs    int      `help:"Number of passes over the training examples." default:"10"`
-	Batch     int      `help:"Batch size: number of examples per step." default:"32"`
-	Rate      *float64 `help:"Learning rate. Default: 0.01 for text, 0.12 for trees, otherwise 0.1." placeholder:"N"`
-	Optimiser string   `help:"Optimiser: gd, sgd, momentum, nesterov, rmsprop, adam, adamw or adagrad. Default: adam for text, otherwise sgd." enum:"gd,sgd,momentum,nesterov,rmsprop,adam,adamw,adagrad," default:"" placeholder:"NAME"`
+	Inputs    string   `help:"How a network encodes numeric columns: standard (one standardised input) or piecewise (piecewise-linear between quantiles). Default: standard." enum:"standard,piecewise," default:"" placeholder:"KIND" group:"Training:"`
+	Epochs    int      `help:"Number of passes over the training examples." default:"10" group:"Training:"`
+	Batch     int      `help:"Batch size: number of examples per step." default:"32" group:"Training:"`
+	Rate      *float64 `help:"Learning rate. Default: 0.01 for text, 0.12 for trees, otherwise 0.1." placeholder:"N" group:"Training:"`
+	Optimiser string   `help:"Optimiser: gd, sgd, momentum, nesterov, rmsprop, adam, adamw or adagrad. Default: adam for text, otherwise sgd." enum:"gd,sgd,momentum,nesterov,rmsprop,adam,adamw,adagrad," default:"" placeholder:"NAME" group:"Training:"`
 	scheduleFlags
 	treesFlags
-	Decay  float64 `help:"Weight decay." default:"0"`
-	Clip   float64 `help:"Clip each step's gradient to this norm. 0 disables clipping." default:"0"`
-	Seed   uint64  `help:"Random seed for splitting and shuffling the examples and for initialising the parameters." default:"1"`
-	Length int     `help:"Sequence length: characters for tinyshakespeare (default 64), n-grams for banking77 (192), or past products for online-retail (20)." placeholder:"N"`
+	Decay  float64 `help:"Weight decay." default:"0" group:"Training:"`
+	Clip   float64 `help:"Clip each step's gradient to this norm. 0 disables clipping." default:"0" group:"Training:"`
+	Seed   uint64  `help:"Random seed for splitting and shuffling the examples and for initialising the parameters." default:"1" group:"Training:"`
+	Length int     `help:"Sequence length: characters for tinyshakespeare (default 64), n-grams for banking77 (192), or past products for online-retail (20)." placeholder:"N" group:"Training:"`
 	Out    string  `help:"Write the model to this safetensors file." placeholder:"FILE" type:"path"`
 	Force  bool    `help:"Overwrite an existing file."`
+	Format string  `help:"Format of the data file: csv, jsonl or text. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl,text," default:"" group:"Data file format:"`
+	rowsfile.Flags
+	rowsfile.BadRowsFlag
 }
 
 // Help returns the detailed text for --help.

@@ -39,8 +39,8 @@ type Command struct {
 	Schema  string   `help:"Use this schema, such as a corrected draft, instead of inferring one." placeholder:"FILE" type:"path"`
 	Encoder string   `help:"Name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
 	Seed    uint64   `help:"Random seed for splitting the rows and for training." placeholder:"N"`
-	Format  string   `help:"Format of the files: csv, jsonl or text. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl,text," default:""`
 	rowsfile.DraftFlags
+	Format string `help:"Format of the files: csv, jsonl or text. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl,text," default:"" group:"Data file format:"`
 	rowsfile.Flags
 }
 
