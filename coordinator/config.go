@@ -70,6 +70,7 @@ type Config struct {
 }
 
 // Voter describes one of a federation's initial coordinators.
+// See [choir.example/coordinator/internal/cluster.Voter].
 type Voter = cluster.Voter
 
 // DefaultConfig returns the default settings, which suit coordinators that run at one site.

@@ -94,7 +94,7 @@ type Work struct {
 
 // Cache holds results that speed up later rounds, such as each example's current score for tree
 // models. Keep one Cache with a node's examples, and discard it when the examples change. The zero
-// value is an empty cache.
+// value is an empty cache. See [choir.example/internal/job/family.Cache].
 type Cache = family.Cache
 
 // Update trains the model and returns the quantised result, with empty Evaluations. The client owns

@@ -10,6 +10,7 @@ import (
 
 // Privacy configures the protection of a node's updates. It corresponds to the privacy section of a
 // job file. See docs/explanation/differential-privacy.md for the settings and the guarantee.
+// Its fields are in [choir.example/internal/job/mechanism.Privacy].
 type Privacy = mechanism.Privacy
 
 // Values of Privacy.Protect.

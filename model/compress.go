@@ -119,6 +119,7 @@ func (n *Network) outputSquaredError(a, b, x []float32) (sum float64) {
 // Int8Tensor is a tensor of a quantised model. Weights are symmetric int8 with one scale for each
 // output (Jacob et al. 2018, §2.1; Krishnamoorthi 2018, §3.1): w ≈ Scales[o]·Weights[o]. Embedding
 // tables have one scale for each row. All other tensors stay float32.
+// See [choir.example/model/internal/flat.Int8Tensor].
 type Int8Tensor = flat.Int8Tensor
 
 // Quantise rounds a network's weights to int8. The weights must be finite.

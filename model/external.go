@@ -25,7 +25,7 @@ const ExternalName = families.ExternalKind
 var ErrExternal = families.ErrExternal
 
 // External describes how an external model's parameters are divided into tensors. It also holds the
-// tensors that are not parameters.
+// tensors that are not parameters. See [choir.example/model/internal/external.External].
 type External = external.External
 
 // IsExternal reports whether another program trains and runs the network.

@@ -11,9 +11,11 @@ import (
 // across nodes. It includes two histograms of logits (see [Bin]), one for positive and one for
 // negative examples. The histograms are nil if there are no examples or the model is multi-class. A
 // NaN logit counts as infinitely wrong, so that invalid outputs never improve a model's metrics.
+// See [choir.example/internal/eval.Evaluation].
 type Evaluation = eval.Evaluation
 
 // Chance holds the metrics of a baseline classifier that uses only the class frequencies.
+// See [choir.example/internal/eval.Chance].
 type Chance = eval.Chance
 
 // Bins is the number of bins of a score histogram.

@@ -33,18 +33,22 @@ func newNetwork(c *families.Compiled) *Network {
 
 // Family is the kind of a model, such as a neural network or trees. It determines how the model is
 // trained, how it predicts, and which job settings it supports; see docs/reference/combinations.md.
+// See [choir.example/internal/job/family.Handle].
 type Family = family.Handle
 
 // Family returns the network's family.
 func (n *Network) Family() Family { return family.Wrap(n.compiled.Part, n.compiled.Family) }
 
 // Tensor describes a named section of the flat parameter slice.
+// See [choir.example/model/internal/flat.Tensor].
 type Tensor = flat.Tensor
 
 // Range is a range of indices in the flat parameter slice.
+// See [choir.example/model/internal/flat.Range].
 type Range = flat.Range
 
 // LayerInfo is a human-readable summary of a layer.
+// See [choir.example/model/internal/nn.LayerInfo].
 type LayerInfo = nn.LayerInfo
 
 // Spec returns the architecture that the network was compiled from.

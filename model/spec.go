@@ -19,9 +19,11 @@ type Spec nn.Spec
 
 // LayerSpec describes one layer. Each kind of layer accepts only some of the fields, and setting
 // any other field is an error. The function [Kinds] lists the accepted fields.
+// See [choir.example/model/internal/nn.LayerSpec].
 type LayerSpec = nn.LayerSpec
 
 // SpecError describes an error in an architecture and where it occurs.
+// See [choir.example/model/internal/nn.SpecError].
 type SpecError = nn.SpecError
 
 // Compile validates the architecture and builds a Network from it. Its errors name the layer and

@@ -17,19 +17,20 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// TrainConfig holds the settings for training.
+// TrainConfig holds the settings for training. See [choir.example/model/internal/nn.TrainConfig].
 type TrainConfig = nn.TrainConfig
 
 // Training is the result of a call to Trainer.Train.
+// See [choir.example/model/internal/nn.Training].
 type Training = nn.Training
 
 // Optimiser configures how gradients update the parameters. The zero value is plain SGD, which
 // applies its updates during the backward pass and never stores a gradient. All other optimisers
-// need an additional pass over the parameters.
+// need an additional pass over the parameters. See [choir.example/model/internal/nn.Optimiser].
 type Optimiser = nn.Optimiser
 
 // Schedule configures how the learning rate changes during training. The zero value keeps it
-// constant.
+// constant. See [choir.example/model/internal/nn.Schedule].
 type Schedule = nn.Schedule
 
 // Private configures differentially private training with DP-SGD (Abadi et al. 2016, Algorithm 1).
@@ -43,13 +44,15 @@ type Schedule = nn.Schedule
 //
 // Dropout is disabled, and Training.Loss stays 0. TrainConfig.Epochs, TrainConfig.Seed and the
 // trainer's batch size are ignored. A learning rate schedule treats each step as an epoch.
+// See [choir.example/model/internal/nn.Private].
 type Private = nn.Private
 
 // Source streams examples in small batches, so that they need not all be in memory.
+// See [choir.example/internal/job/family.Source].
 type Source = family.Source
 
 // DivergedError is the error with which a Trainer reports ErrDiverged. It records where values
-// became NaN or infinite.
+// became NaN or infinite. See [choir.example/model/internal/nn.DivergedError].
 type DivergedError = nn.DivergedError
 
 // Sentinel errors from training, for use with errors.Is.

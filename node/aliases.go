@@ -16,20 +16,24 @@ import (
 // Aliases for types that appear in Status but are defined in the node's internal packages.
 type (
 	// Sent describes an update that this node has sent.
+	// See [choir.example/node/internal/outbox.Sent].
 	Sent = outbox.Sent
-	// Declined is a task that the node declined.
+	// Declined is a task that the node declined. See [choir.example/node/internal/worker.Declined].
 	Declined = worker.Declined
 	// MaskPolicy holds the node owner's requirements for secure aggregation.
+	// See [choir.example/node/internal/policy.MaskPolicy].
 	MaskPolicy = policy.MaskPolicy
 	// MaskedRound describes a secure aggregation round in which the node is participating.
+	// See [choir.example/node/internal/masking.Round].
 	MaskedRound = masking.Round
 	// Spent is the privacy budget that a node has spent across all differentially private jobs.
+	// See [choir.example/node/internal/budget.Spent].
 	Spent = budget.Spent
 	// SpentDays is the privacy budget spent on a node's rows, grouped by the day on which the rows
-	// arrived.
+	// arrived. See [choir.example/node/internal/budget.SpentDays].
 	SpentDays = budget.SpentDays
 	// SpentPeriod is the privacy budget spent on the rows that first reached the node within a
-	// range of UTC days.
+	// range of UTC days. See [choir.example/node/internal/budget.SpentPeriod].
 	SpentPeriod = budget.SpentPeriod
 )
 
@@ -49,33 +53,37 @@ const (
 
 // Aliases for types in packages store and inference, kept for compatibility.
 type (
-	// Store is one encrypted table of a node's private data. It is an alias for store.Store.
+	// Store is one encrypted table of a node's private data. See [choir.example/node/store.Store].
 	Store = store.Store
-	// Part names a split of a node's rows, such as the training rows. It is an alias for
-	// store.Part.
+	// Part names a split of a node's rows, such as the training rows.
+	// See [choir.example/node/store/internal/engine.Part].
 	Part = store.Part
-	// Shares holds the percentage of imported rows that goes to each split. It is an alias for
-	// store.Shares.
+	// Shares holds the percentage of imported rows that goes to each split.
+	// See [choir.example/node/store/internal/engine.Shares].
 	Shares = store.Shares
-	// Source describes a file to import and how to read it. It is an alias for store.Source.
+	// Source describes a file to import and how to read it.
+	// See [choir.example/node/store/internal/ingest.Source].
 	Source = store.Source
-	// Import describes a file that has been imported. It is an alias for store.Import.
+	// Import describes a file that has been imported.
+	// See [choir.example/node/store/internal/engine.Import].
 	Import = store.Import
-	// Imported is the result of importing a file. It is an alias for store.Imported.
+	// Imported is the result of importing a file.
+	// See [choir.example/node/store/internal/ingest.Imported].
 	Imported = store.Imported
 
-	// ErrorReply is the JSON response to a failed request. It is an alias for inference.ErrorReply.
+	// ErrorReply is the JSON response to a failed request.
+	// See [choir.example/node/inference.ErrorReply].
 	ErrorReply = inference.ErrorReply
-	// Feedback is the true outcome of a prediction. It is an alias for inference.Feedback.
+	// Feedback is the true outcome of a prediction. See [choir.example/node/inference.Feedback].
 	Feedback = inference.Feedback
-	// FeedbackTaken is the response to feedback that the node accepted. It is an alias for
-	// inference.FeedbackTaken.
+	// FeedbackTaken is the response to feedback that the node accepted.
+	// See [choir.example/node/inference.FeedbackTaken].
 	FeedbackTaken = inference.FeedbackTaken
-	// ModelInUse describes a release that the node is serving. It is an alias for
-	// inference.ModelInUse.
+	// ModelInUse describes a release that the node is serving.
+	// See [choir.example/node/inference.ModelInUse].
 	ModelInUse = inference.ModelInUse
-	// Tensor is an input or output of the Open Inference Protocol. It is an alias for
-	// inference.Tensor.
+	// Tensor is an input or output of the Open Inference Protocol.
+	// See [choir.example/node/inference.Tensor].
 	Tensor = inference.Tensor
 )
 

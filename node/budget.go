@@ -32,10 +32,12 @@ type Budget struct {
 }
 
 // Standing describes how restored backups and retirement affect a node's privacy budget.
+// See [choir.example/node/internal/budget.Standing].
 type Standing = budget.Standing
 
 // Hold records that rows restored from a backup are treated as having no privacy budget left. The
 // old machine may have spent more budget on those rows than the backup shows.
+// See [choir.example/node/internal/budget.Held].
 type Hold = budget.Held
 
 // Claim is a request to take over the privacy budget of rows that were restored from another node's

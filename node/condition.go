@@ -13,7 +13,7 @@ import (
 )
 
 // LiveQuality holds a model's daily live metrics on this node. Its Lines method formats them as
-// text.
+// text. See [choir.example/node/internal/livemetrics.Quality].
 type LiveQuality = livemetrics.Quality
 
 // reportPermission records which metrics the node may send to the coordinators. The coordinators

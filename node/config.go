@@ -361,13 +361,13 @@ type Observer struct {
 }
 
 // Policy is the node owner's restriction on the jobs in which a node participates. The zero value
-// allows all jobs.
+// allows all jobs. See [choir.example/node/internal/policy.Policy].
 type Policy = policy.Policy
 
 func (c Config) rules() policy.Rules { return policy.Rules(c.Policy) }
 
 // TrainerConfig configures the program that trains and runs external models; see
-// docs/how-to/trainer.md.
+// docs/how-to/trainer.md and [choir.example/internal/job/trainer.Config].
 type TrainerConfig = outside.Config
 
 // shares returns how the rows that an app sends are split. A device holds out fewer than a shop,

@@ -16,6 +16,7 @@ import (
 // keeps the others running. docs/reference/files.md lists the cases.
 
 // Mended records the repair of a damaged or missing file.
+// See [choir.example/internal/sealedfile.Mended].
 type Mended = sealedfile.Mended
 
 // damages returns an error for each kind of file damage that the node has not repaired. Each error

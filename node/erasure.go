@@ -32,10 +32,11 @@ func (n *Node) dropPersonal() (resume func(), err error) {
 }
 
 // ErasureConfig holds the delay and the daily limit for officers' erasure orders.
+// See [choir.example/node/internal/erasure.Config].
 type ErasureConfig = erasure.Config
 
 // Erasure is an erasure order that the node has not carried out yet. The customer's rows are
-// already hidden, but have not been destroyed.
+// already hidden, but have not been destroyed. See [choir.example/node/internal/erasure.Pending].
 type Erasure = erasure.Pending
 
 // Erasures returns the erasure orders whose rows have not been destroyed yet, including the

@@ -39,15 +39,17 @@ func (e LocalEvaluation) String() string {
 		Local: e.Alone, Personal: e.Personal, Baskets: e.Baskets}.String()
 }
 
-// Worth is the former name of LocalEvaluation.
+// Worth is the former name of [LocalEvaluation].
 //
 // Deprecated: Use LocalEvaluation.
 type Worth = LocalEvaluation
 
 // RefusedRelease describes a release that the node has rejected and does not serve.
+// See [choir.example/node/internal/acceptance.RefusedRelease].
 type RefusedRelease = acceptance.RefusedRelease
 
 // LaterEvaluation compares models on rows that were not used to train or select any of them.
+// See [choir.example/node/internal/livemetrics.Later].
 type LaterEvaluation = livemetrics.Later
 
 func (n *Node) localEvaluations() (all []LocalEvaluation) {

@@ -18,6 +18,7 @@ type Leaving struct {
 }
 
 // Left is the record that a node has left its federation.
+// See [choir.example/node/internal/erasure.Note].
 type Left = erasure.Note
 
 // Leave permanently withdraws the node from its federation, whether or not the node is running. It

@@ -20,6 +20,7 @@ import (
 // Move describes a node's move to another machine. A move has four steps, each of which can be
 // repeated after a crash: Node.BeginMove and ExportMove on the old machine, ImportMove on the new
 // one, and FinishMove on the old one. See docs/how-to/machines.md#moving-a-node.
+// Its fields are in [choir.example/node/internal/moving.Record].
 type Move = moving.Record
 
 // ReadMove returns the latest move to or from a node's directory, or nil if there was none.

@@ -8,6 +8,7 @@ import (
 )
 
 // SchemaChange is a change to a table that a job needs, and that waits for the node owner.
+// See [choir.example/node/internal/tableoffers.Change].
 type SchemaChange = tableoffers.Change
 
 // SchemaChanges asks the coordinators which tables the node's jobs need, and returns the

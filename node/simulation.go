@@ -15,7 +15,7 @@ import (
 // Simulation drives the nodes of an experiment. These nodes run in one process and have no data of
 // their own. They take turns to use a small number of training workspaces (see Slot). The
 // Simulation supplies their examples and decides when and how much they train. Nodes call it
-// concurrently.
+// concurrently. See [Lab].
 type Simulation = Lab
 
 // Lab is the former name of Simulation. Simulation is declared as an alias of Lab, rather than the
@@ -60,7 +60,7 @@ type Slot struct {
 // quantisation grid.
 func (p *Slot) Saturated() int { return p.inner.Saturated() }
 
-// Place is the former name of Slot.
+// Place is the former name of [Slot].
 //
 // Deprecated: Use Slot.
 type Place = Slot

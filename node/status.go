@@ -129,11 +129,11 @@ type Status struct {
 }
 
 // JobFit describes mismatches between the node's rows and a job. Its Lines method formats them as
-// text, with suggested fixes.
+// text, with suggested fixes. See [choir.example/node/internal/columncheck.Findings].
 type JobFit = columncheck.Findings
 
 // PersonalModel reports whether a personal model is being served for a release. Its String method
-// formats it as text.
+// formats it as text. See [choir.example/node/internal/personalize.Status].
 type PersonalModel = personalize.Status
 
 // JobPart summarises a node's contribution to a job.

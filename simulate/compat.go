@@ -20,9 +20,12 @@ import (
 
 // Aliases for types in package dataset.
 type (
+	// DataSettings is an alias for [choir.example/simulate/dataset.DataSettings].
 	DataSettings = dataset.DataSettings
-	Dataset      = dataset.Dataset
-	Loader       = dataset.Loader
+	// Dataset is an alias for [choir.example/simulate/dataset.Dataset].
+	Dataset = dataset.Dataset
+	// Loader is an alias for [choir.example/simulate/dataset.Loader].
+	Loader = dataset.Loader
 )
 
 // DataSets calls [dataset.DataSets].
@@ -35,10 +38,14 @@ func Partition(rows []schemas.Row, groups []int, nodes int, seed uint64) [][]sch
 
 // Aliases for types in package federation, which runs a federation in one process.
 type (
-	Federation       = federation.Federation
+	// Federation is an alias for [choir.example/simulate/federation.Federation].
+	Federation = federation.Federation
+	// FederationConfig is an alias for [choir.example/simulate/federation.FederationConfig].
 	FederationConfig = federation.FederationConfig
-	LeaderKill       = federation.LeaderKill
-	Network          = federation.Network
+	// LeaderKill is an alias for [choir.example/simulate/federation.LeaderKill].
+	LeaderKill = federation.LeaderKill
+	// Network is an alias for [choir.example/simulate/federation.Network].
+	Network = federation.Network
 )
 
 // ErrFederation is an alias for [federation.ErrFederation].
@@ -73,21 +80,36 @@ func PurchaseJob(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv
 
 // Aliases for types in package demo.
 type (
-	Compared       = demo.Compared
-	CurvePoint     = demo.CurvePoint
-	DemoAudit      = demo.DemoAudit
-	DemoConfig     = demo.DemoConfig
-	DemoFailover   = demo.DemoFailover
-	DemoMetrics    = demo.DemoMetrics
-	DemoModel      = demo.DemoModel
+	// Compared is an alias for [choir.example/simulate/demo.Compared].
+	Compared = demo.Compared
+	// CurvePoint is an alias for [choir.example/simulate/demo.CurvePoint].
+	CurvePoint = demo.CurvePoint
+	// DemoAudit is an alias for [choir.example/simulate/demo.DemoAudit].
+	DemoAudit = demo.DemoAudit
+	// DemoConfig is an alias for [choir.example/simulate/demo.DemoConfig].
+	DemoConfig = demo.DemoConfig
+	// DemoFailover is an alias for [choir.example/simulate/demo.DemoFailover].
+	DemoFailover = demo.DemoFailover
+	// DemoMetrics is an alias for [choir.example/simulate/demo.DemoMetrics].
+	DemoMetrics = demo.DemoMetrics
+	// DemoModel is an alias for [choir.example/simulate/demo.DemoModel].
+	DemoModel = demo.DemoModel
+	// DemoPrediction is an alias for [choir.example/simulate/demo.DemoPrediction].
 	DemoPrediction = demo.DemoPrediction
-	DemoProgress   = demo.DemoProgress
-	DemoResult     = demo.DemoResult
-	DemoVariant    = demo.DemoVariant
-	Latency        = demo.Latency
-	Score          = demo.Score
-	SentPoint      = demo.SentPoint
-	Validated      = demo.Validated
+	// DemoProgress is an alias for [choir.example/simulate/demo.DemoProgress].
+	DemoProgress = demo.DemoProgress
+	// DemoResult is an alias for [choir.example/simulate/demo.DemoResult].
+	DemoResult = demo.DemoResult
+	// DemoVariant is an alias for [choir.example/simulate/demo.DemoVariant].
+	DemoVariant = demo.DemoVariant
+	// Latency is an alias for [choir.example/simulate/demo.Latency].
+	Latency = demo.Latency
+	// Score is an alias for [choir.example/simulate/demo.Score].
+	Score = demo.Score
+	// SentPoint is an alias for [choir.example/simulate/demo.SentPoint].
+	SentPoint = demo.SentPoint
+	// Validated is an alias for [choir.example/simulate/demo.Validated].
+	Validated = demo.Validated
 )
 
 // Demo calls [demo.Run].

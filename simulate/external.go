@@ -23,6 +23,7 @@ import (
 )
 
 // TrainerSettings specify the program that trains an external model, as in a node's configuration.
+// See [choir.example/internal/job/trainer.Config].
 type TrainerSettings = node.TrainerConfig
 
 // trainerPool is the pool of trainer processes for an external model. Each worker has one process,

@@ -35,6 +35,18 @@ func TestDocsReferencesResolve(t *testing.T) {
 	}
 }
 
+func TestDocsSayWhichPackagesAreForUsers(t *testing.T) {
+	const page, heading = "docs/internals/packages.md", "## Packages for your own programs"
+	_, section, _ := strings.Cut(string(regularFile(t, page)), heading)
+	section, _, _ = strings.Cut(section, "\n## ")
+	for _, p := range listPackages(t) {
+		name := "`" + strings.TrimPrefix(p.ImportPath, module) + "`"
+		if p.public() && !strings.Contains(section, name) {
+			t.Errorf("%s: the section %q omits %s", page, heading, name)
+		}
+	}
+}
+
 func TestDocsCheckFindsFaults(t *testing.T) {
 	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text)} }
 	got := docsFaults(t, fstest.MapFS{

@@ -42,14 +42,21 @@ func TestChecksSeeTheWholeRepository(t *testing.T) {
 
 type goPackage struct {
 	ImportPath string
+	Name       string
 	GoFiles    []string // empty in a directory that contains only tests
 	Imports    []string
 	Deps       []string // direct and indirect dependencies
 }
 
+// public reports whether another module can import the package.
+func (p goPackage) public() bool {
+	return p.Name != "main" && len(p.GoFiles) > 0 &&
+		!strings.Contains(p.ImportPath+"/", "/internal/")
+}
+
 // listed returns the output of go list for all packages.
 var listed = sync.OnceValues(func() ([]byte, error) {
-	cmd := exec.Command("go", "list", "-json=ImportPath,GoFiles,Imports,Deps", "./...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,Name,GoFiles,Imports,Deps", "./...")
 	cmd.Dir, cmd.Stderr = root, os.Stderr
 	return cmd.Output()
 })

@@ -4,13 +4,16 @@ import "choir.example/internal/data/datasets"
 
 type (
 	// Set holds examples in the format that trainers accept.
+	// See [choir.example/internal/data/datasets.Set].
 	Set = datasets.Set
 	// Parts holds the disjoint training, validation and test splits of a data set.
+	// See [choir.example/internal/data/datasets.Parts].
 	Parts = datasets.Parts
 	// Source is a model.Source backed by rows in memory.
+	// See [choir.example/internal/data/datasets.Source].
 	Source = datasets.Source
 	// Histories holds each user's items in chronological order, for recommenders that learn from
-	// implicit feedback.
+	// implicit feedback. See [choir.example/internal/data/datasets.Histories].
 	Histories = datasets.Histories
 )
 

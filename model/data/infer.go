@@ -9,11 +9,13 @@ import (
 
 type (
 	// Draft is a schema inferred from the rows of a file, with notes on the decisions that the user
-	// must make.
+	// must make. See [choir.example/internal/data/infer.Draft].
 	Draft = infer.Draft
 	// DraftOptions holds the caller's hints about the columns of a file.
+	// See [choir.example/internal/data/infer.DraftOptions].
 	DraftOptions = infer.DraftOptions
 	// Ignored describes a column of the file that the draft omits.
+	// See [choir.example/internal/data/infer.Ignored].
 	Ignored = infer.Ignored
 )
 

@@ -14,22 +14,28 @@ type (
 	// CSV holds the format options that cannot be detected from a file, and the policy for bad
 	// rows. The zero value detects what it can and accepts no bad rows. The fields are documented
 	// at [choir.example/internal/data/readers/parse.Config].
+	// The methods are at [choir.example/internal/data/readers.CSV].
 	CSV = readers.CSV
 	// Room limits the memory and temporary disk space used to read Parquet files, workbooks and
-	// images.
+	// images. See [choir.example/internal/data/readers/grid.Room].
 	Room = readers.Room
 	// Dialect records the format options of the files previously imported into a table.
+	// See [choir.example/internal/data/dialects.Dialect].
 	Dialect = dialects.Dialect
 	// OddForms records the format options in which a single file differed from the table's Dialect.
+	// See [choir.example/internal/data/dialects.OddForms].
 	OddForms = dialects.OddForms
 	// Skipped reports the bad rows that were skipped, and any other parts of a file that were not
-	// read.
+	// read. See [choir.example/internal/data/validate.Skipped].
 	Skipped = validate.Skipped
 	// BadRow is the error for an invalid row that can be skipped.
+	// See [choir.example/internal/data/validate.BadRow].
 	BadRow = validate.BadRow
 	// BadRows is the interface through which a reader reports bad rows.
+	// See [choir.example/internal/data/validate.BadRows].
 	BadRows = validate.BadRows
 	// Fault describes one validation error in a row.
+	// See [choir.example/internal/data/validate.Fault].
 	Fault = validate.Fault
 )
 

@@ -4,12 +4,14 @@ import "choir.example/internal/data/samples"
 
 type (
 	// Table is a built-in public data set with a natural partition: each row belongs to an owner,
-	// such as a help desk or a state.
+	// such as a help desk or a state. See [choir.example/internal/data/samples.Table].
 	Table = samples.Table
 	// Purchases is the built-in data set of web-shop purchases (Chen, Sain and Guo 2012).
+	// See [choir.example/internal/data/samples.Purchases].
 	Purchases = samples.Purchases
 	// Shop is a synthetic web-shop data set. It has users, items, sessions in which a user views an
 	// item, and the purchases that result from some sessions.
+	// See [choir.example/internal/data/samples.Shop].
 	Shop = samples.Shop
 )
 

@@ -9,48 +9,60 @@ import (
 
 type (
 	// Schema describes the rows of one data set: its columns, and the label to predict.
+	// See [choir.example/internal/data/schemas.Schema].
 	Schema = schemas.Schema
-	// Column describes one column.
+	// Column describes one column. See [choir.example/internal/data/schemas.Column].
 	Column = schemas.Column
 	// History describes the inputs that a node computes from its earlier rows.
+	// See [choir.example/internal/data/schemas.History].
 	History = schemas.History
-	// Kind is the type of a column's values.
+	// Kind is the type of a column's values. See [choir.example/internal/data/schemas.Kind].
 	Kind = schemas.Kind
 	// Row is one example. It holds the values of all columns in schema order, with NaN for a
-	// missing value.
+	// missing value. See [choir.example/internal/data/schemas.Row].
 	Row = schemas.Row
 	// Values holds one column of a prediction request, with one value per row.
+	// See [choir.example/internal/data/schemas.Values].
 	Values = schemas.Values
 	// RowBuffer is reusable memory for rows. The zero value is ready to use.
+	// See [choir.example/internal/data/schemas.RowBuffer].
 	RowBuffer = schemas.RowBuffer
 	// Unseen is a callback for a value that a column does not accept, such as a new category. It
 	// receives the column, the row, a description of the problem, and a description of the
-	// replacement value.
+	// replacement value. See [choir.example/internal/data/schemas.Unseen].
 	Unseen = schemas.Unseen
 	// Statistics holds sums over the rows of all nodes, and uses them to standardise features.
+	// See [choir.example/internal/data/schemas.Statistics].
 	Statistics = schemas.Statistics
 	// Seen summarises the distribution of one column, as recorded in the statistics.
+	// See [choir.example/internal/data/schemas.Seen].
 	Seen = schemas.Seen
 	// Quantile describes one edge of a bin or piecewise-linear segment. It holds the edge's value
 	// and two fractions: the fraction of a column's values that equal the edge, and the fraction
-	// that lie between this edge and the next.
+	// that lie between this edge and the next. See [choir.example/internal/data/schemas.Quantile].
 	Quantile = schemas.Quantile
 	// Bin describes a model input whose value is a bin number.
+	// See [choir.example/internal/data/schemas.Bin].
 	Bin = schemas.Bin
 	// Bounded holds statistics with bounded sensitivity for differential privacy. One row or user
 	// can change them only by a limited amount, which noise can hide.
+	// See [choir.example/internal/data/schemas.Bounded].
 	Bounded = schemas.Bounded
 	// BoundedPart describes one part of the column statistics for differential privacy (see
 	// [Bounded]). It includes the part's sensitivity: the maximum L2 norm of one row's or user's
-	// contribution.
+	// contribution. See [choir.example/internal/data/schemas.BoundedPart].
 	BoundedPart = schemas.BoundedPart
 	// Holdings records which items each row owner already has, and when they were acquired.
+	// See [choir.example/internal/data/schemas.Holdings].
 	Holdings = schemas.Holdings
 	// Terms converts rows from one schema to another. It is safe for concurrent use.
+	// See [choir.example/internal/data/schemas.Terms].
 	Terms = schemas.Terms
 	// Keys computes the keys that identify rows. It is safe for concurrent use.
+	// See [choir.example/internal/data/schemas.Keys].
 	Keys = schemas.Keys
 	// Tokeniser converts text to the ids of its hashed n-grams. It needs no vocabulary.
+	// See [choir.example/internal/data/schemas.Tokeniser].
 	Tokeniser = schemas.Tokeniser
 )
 
@@ -169,10 +181,13 @@ func HashOwner(id string) float64 { return schemas.HashOwner(id) }
 type (
 	// Growth holds a copy of a schema while rows are read. If Schema.Grow is true, it extends the
 	// copy with the new categories, ids and ranges that it encounters.
+	// See [choir.example/internal/data/growth.Growth].
 	Growth = growth.Growth
 	// Grown reports, per column, what was added to a schema and which values could not be added.
+	// See [choir.example/internal/data/growth.Grown].
 	Grown = growth.Grown
 	// GrownColumn reports what was added to one column.
+	// See [choir.example/internal/data/growth.GrownColumn].
 	GrownColumn = growth.GrownColumn
 )
 

@@ -32,6 +32,7 @@ func (f Filter) Apply(outputs []float32, width int) {
 }
 
 // Catalogue finds a recommender's items by name.
+// See [choir.example/internal/data/schemas.Catalogue].
 type Catalogue = schemas.Catalogue
 
 // CatalogueOf returns the item catalogue of a recommender's task, or nil for any other task.

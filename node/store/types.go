@@ -12,19 +12,23 @@ import (
 // Rows and imports.
 type (
 	// Part names a split: one of the disjoint sets into which a node's rows are divided.
+	// See [choir.example/node/store/internal/engine.Part].
 	Part = engine.Part
 	// Shares holds the percentage of an import's rows that goes to each split.
+	// See [choir.example/node/store/internal/engine.Shares].
 	Shares = engine.Shares
-	// Meta holds the metadata of a row.
+	// Meta holds the metadata of a row. See [choir.example/node/store/internal/engine.Meta].
 	Meta = engine.Meta
 	// Batch holds the rows of one block. A block is a group of rows that are stored together.
+	// See [choir.example/node/store/internal/engine.Batch].
 	Batch = engine.Batch
 	// BlockVersion identifies the contents of a block of stored rows. If two reads of an open store
 	// see the same version, they see the same rows. This does not hold if rows were erased between
-	// the reads.
+	// the reads. See [choir.example/node/store/internal/engine.BlockVersion].
 	BlockVersion = engine.BlockVersion
 	// Import describes an imported file. One special import holds all feedback, that is, the rows
 	// created from the reported outcomes of predictions.
+	// See [choir.example/node/store/internal/engine.Import].
 	Import = engine.Import
 )
 
@@ -32,52 +36,64 @@ type (
 // and reporting the outcomes of predictions.
 type (
 	// Source describes a file or batch to import, and how to read it.
+	// See [choir.example/node/store/internal/ingest.Source].
 	Source = ingest.Source
 	// Overlap selects what happens when an imported file repeats rows of an earlier import. It
 	// applies only to files without a key column.
+	// See [choir.example/node/store/internal/ingest.Overlap].
 	Overlap = ingest.Overlap
-	// Imported is the result of an import.
+	// Imported is the result of an import. See [choir.example/node/store/internal/ingest.Imported].
 	Imported = ingest.Imported
-	// Appended is the result of Append.
+	// Appended is the result of Append. See [choir.example/node/store/internal/ingest.Appended].
 	Appended = ingest.Appended
 	// Outcome is the true result (the label) for one row of a prediction request.
+	// See [choir.example/node/store/internal/ingest.Outcome].
 	Outcome = ingest.Outcome
 	// Taken is the result of AddOutcomes. It describes the changes that the call made.
+	// See [choir.example/node/store/internal/ingest.Taken].
 	Taken = ingest.Taken
 )
 
 // Erasure and expiry.
 type (
 	// Owned describes the data that a node holds about one row owner, such as a customer.
+	// See [choir.example/node/store/internal/retention.Owned].
 	Owned = retention.Owned
 	// OwnedRelease identifies a release that was trained on the rows of one row owner, such as a
-	// customer.
+	// customer. See [choir.example/node/store/internal/retention.OwnedRelease].
 	OwnedRelease = retention.OwnedRelease
 	// OwnedRows holds the rows of one row owner, such as a customer. The rows come from one table,
 	// or from the cached predictions of one model.
+	// See [choir.example/node/store/internal/retention.OwnedRows].
 	OwnedRows = retention.OwnedRows
 	// OwnedRow is one row of a row owner, such as a customer, with its values in human-readable
-	// form.
+	// form. See [choir.example/node/store/internal/retention.OwnedRow].
 	OwnedRow = retention.OwnedRow
 	// Tombstone is kept after a customer's rows are erased. It describes which of that customer's
 	// rows are blocked from being stored again.
+	// See [choir.example/node/store/internal/retention.Tombstone].
 	Tombstone = retention.Tombstone
 	// Sweep holds the options of Tables.Expire, which limit the expired rows that it may destroy.
+	// See [choir.example/node/store/internal/retention.Sweep].
 	Sweep = retention.Sweep
 	// Expiry is the result of Expire for one table that has a retention period.
+	// See [choir.example/node/store/internal/retention.Expiry].
 	Expiry = retention.Expiry
 	// Keep specifies how long rows are retained, and which clocks measure that time.
+	// See [choir.example/node/store/internal/table.Keep].
 	Keep = table.Keep
 )
 
 // Repairs and backups.
 type (
 	// Repair reports what a repair did to a table or, in a dry run, what it would do.
+	// See [choir.example/node/store/internal/recovery.Repair].
 	Repair = recovery.Repair
 	// Loss reports how many rows of an import were lost to damage.
+	// See [choir.example/node/store/internal/recovery.Loss].
 	Loss = recovery.Loss
 	// A Ledger records the privacy budget that differentially private jobs have spent on a node's
-	// rows.
+	// rows. See [choir.example/node/store/internal/recovery.Ledger].
 	Ledger = recovery.Ledger
 )
 
