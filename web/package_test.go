@@ -12,7 +12,6 @@ package web
 
 import (
 	"bytes"
-	"compress/gzip"
 	"image"
 	"image/png"
 	"math/rand/v2"
@@ -71,21 +70,9 @@ func run(t testing.TB, dir, input, program string, args ...string) []byte {
 	return out
 }
 
-// A page downloads at most 2 MB for the predictor, at the default level of gzip.
-func TestDownloadIsSmall(t *testing.T) {
+func TestPackageHasLicences(t *testing.T) {
 	tier.Web.Require(t)
-	dir, size := filepath.Join(install(t), "node_modules", "choir"), 0
-	for _, path := range append(must(filepath.Glob(dir+"/*.js")), dir+"/choir.wasm") {
-		var zipped bytes.Buffer
-		z := gzip.NewWriter(&zipped)
-		must(z.Write(must(os.ReadFile(path))))
-		check(t, z.Close())
-		size += zipped.Len()
-	}
-	t.Logf("%d bytes gzipped", size)
-	if size > 2_000_000 {
-		t.Error("want at most 2 MB: keep what predictions do not need out of js builds")
-	}
+	dir := filepath.Join(install(t), "node_modules", "choir")
 	if !bytes.Contains(must(os.ReadFile(dir+"/THIRD_PARTY_LICENSES")), []byte("Go's library")) {
 		t.Error("Go's licence is missing")
 	}

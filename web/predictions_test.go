@@ -159,9 +159,14 @@ func alike(got, want any) bool {
 
 func TestAnswersInNode(t *testing.T) {
 	tier.Web.Require(t)
-	dir := install(t)
-	all := withOptions(examples())
-	script := fmt.Sprintf(`import { answers } from "./ask.mjs";
+	compareInNode(t, install(t), withOptions(examples()))
+}
+
+// compareInNode sets the global fs, as node -e does. The module then deadlocks if it opens a file.
+func compareInNode(t *testing.T, dir string, all []example) {
+	t.Helper()
+	script := fmt.Sprintf(`globalThis.fs = await import("node:fs");
+		const { answers } = await import("./ask.mjs");
 		console.log(JSON.stringify(await answers(%s)));`, must(json.Marshal(all)))
 	compare(t, all, run(t, dir, script, "node", "--input-type=module"))
 }

@@ -1,5 +1,3 @@
-//go:build !js
-
 package predict
 
 import (
@@ -14,7 +12,7 @@ import (
 
 // openEncoder verifies and opens the text encoder of a column. file is nil if the release does not
 // include the encoder.
-func openEncoder(c *schemas.Column, file []byte) (textEncoder, error) {
+func openEncoder(c *schemas.Column, file []byte) (*textencoder.Encoder, error) {
 	if file == nil {
 		return nil, fmt.Errorf("column %s needs the text encoder %s, which is not in the file; use a "+
 			"file from choir model pull, or add the encoder with choir model export FILE --to "+

@@ -46,7 +46,7 @@ type Release struct {
 // schema, and model.ErrExternal if only the model's trainer can run it.
 //
 // If a text column uses an encoder, the file must include that encoder, as files from these two
-// commands do. Models with a text encoder are rejected in WebAssembly.
+// commands do.
 func Load(file []byte) (*Release, error) {
 	head, encoders, err := safetensors.Detach(file)
 	if err != nil {

@@ -165,11 +165,11 @@ func TestImportsNoReadersAndNoDataSets(t *testing.T) {
 	if !slices.Contains(paths, "choir.example/model/task") {
 		t.Fatalf("go list printed %v", paths)
 	}
-	// Predict accepts PNG and JPEG files, so it needs their decoders.
-	decoders := []string{"image", "image/color", "image/internal/imageutil", "image/jpeg",
-		"image/png", "compress/flate", "compress/zlib"}
+	// Predict accepts PNG and JPEG files, so it needs their decoders. Text encoders need uniseg.
+	needed := []string{"image", "image/color", "image/internal/imageutil", "image/jpeg",
+		"image/png", "compress/flate", "compress/zlib", "github.com/rivo/uniseg"}
 	for _, path := range paths {
-		if slices.Contains(decoders, path) {
+		if slices.Contains(needed, path) {
 			continue
 		}
 		for _, banned := range []string{"choir.example/model/data", "embed", "encoding/csv", "archive",

@@ -4,18 +4,14 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/predict/predictor"
+	"choir.example/internal/textencoder"
 )
-
-// textEncoder computes the embedding vector of a text, and reports whether the text was truncated.
-type textEncoder interface {
-	Round(text string) (_ textvalue.Rounded, cut bool)
-}
 
 // encodedColumn is a text column whose texts an encoder converts to embedding vectors.
 type encodedColumn struct {
 	name     string
 	from, to int // the column occupies row[from:to]
-	encoder  textEncoder
+	encoder  *textencoder.Encoder
 }
 
 // encodedColumns opens the text encoders that a schema names. files maps each encoder's digest to

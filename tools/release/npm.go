@@ -46,18 +46,8 @@ func writeNPM(root, out, work string, id releaseVersion) error {
 // toolchain, and the licence texts for both.
 func wasmFiles(root, work string) ([]file, error) {
 	program := filepath.Join(work, "choir.wasm")
-	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", program}
-	// Disable inlining in these packages. Inlining would add 4 % to the download size, and the hot
-	// loops are in other packages.
-	for _, name := range []string{"model", "internal/data/schemas", "model/internal/families",
-		"model/internal/nn", "model/internal/flat", "model/internal/onnx", "model/task",
-		"internal/encoding/safetensors"} {
-		args = append(args, "-gcflags=choir.example/"+name+"=-l")
-	}
-	for _, name := range []string{"encoding/json", "fmt", "reflect", "regexp/...", "time"} {
-		args = append(args, "-gcflags="+name+"=-l")
-	}
-	if _, err := goForWasm(root, append(args, wasmProgram)...); err != nil {
+	if _, err := goForWasm(root, "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w",
+		"-o", program, wasmProgram); err != nil {
 		return nil, err
 	}
 	goroot, err := goForWasm(root, "env", "GOROOT")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/unicode/norm"
 )
 
@@ -40,23 +41,9 @@ func sameWord(schema, file string) bool {
 	if utf8.ValidString(file) {
 		return false
 	}
-	return Composed(schema) == fromWindows1252(file)
+	decoded, err := charmap.Windows1252.NewDecoder().String(file)
+	return err == nil && Composed(schema) == decoded
 }
-
-// fromWindows1252 decodes Windows-1252 text. It avoids package charmap, which would add all of its
-// code pages to the WebAssembly build.
-func fromWindows1252(text string) string {
-	decoded := make([]rune, len(text))
-	for i, b := range []byte(text) {
-		decoded[i] = rune(b)
-		if b >= 0x80 && b < 0xa0 {
-			decoded[i] = notLatin1[b-0x80]
-		}
-	}
-	return string(decoded)
-}
-
-var notLatin1 = []rune("€\ufffd‚ƒ„…†‡ˆ‰Š‹Œ\ufffdŽ\ufffd\ufffd‘’“”•–—˜™š›œ\ufffdžŸ")
 
 // Quoted quotes a value from a file for use in a message. It truncates the value, because a file
 // that was passed by mistake may contain secrets.

@@ -1,6 +1,7 @@
 // Package timezone loads time zones by name or UTC offset. It embeds the time zone database, so all
 // zones are available even in a container, on Windows or on a phone. In a browser it uses the
-// browser's time zone data instead, which makes the download about 5 % smaller.
+// browser's time zone data instead, and likewise in Node.js. time.LoadLocation tries to open files
+// first, which blocks a call from JavaScript if the global fs is Node's asynchronous file system.
 package timezone
 
 import (
