@@ -65,16 +65,20 @@ const (
 
 // Builtins returns all built-in experiments, sorted by name.
 func Builtins() []Builtin {
-	all := slices.Concat(quickBuiltins(), regionBuiltins(), bankingBuiltins(), shopBuiltins(),
-		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), quantisationBuiltins(),
-		robustBuiltins(), deviceBuiltins())
+	all := unsortedBuiltins()
 	slices.SortStableFunc(all, func(a, b Builtin) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 
+func unsortedBuiltins() []Builtin {
+	return slices.Concat(quickBuiltins(), regionBuiltins(), bankingBuiltins(), shopBuiltins(),
+		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), quantisationBuiltins(),
+		robustBuiltins(), deviceBuiltins())
+}
+
 // BuiltinNamed returns the built-in experiment with the given name, and whether it exists.
 func BuiltinNamed(name string) (Builtin, bool) {
-	all := Builtins()
+	all := unsortedBuiltins()
 	i := slices.IndexFunc(all, func(b Builtin) bool { return b.Name == name })
 	if i < 0 {
 		return Builtin{}, false

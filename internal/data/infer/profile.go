@@ -183,7 +183,7 @@ func (p *profile) observe(text string) error {
 func (p *profile) countNonNumber(text string) {
 	if hasLeadingZero(text) {
 		p.nonNumbers = maxNonNumbers
-	} else if p.probe.Read(p.candidate(schemas.Numeric).schema, text, make([]float64, 1)) != nil {
+	} else if !p.probe.Accepts(p.candidate(schemas.Numeric).schema, text) {
 		p.nonNumbers, p.firstNonNumber = p.nonNumbers+1, cmp.Or(p.firstNonNumber, text)
 	}
 }

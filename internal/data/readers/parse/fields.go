@@ -20,6 +20,7 @@ import (
 type fieldParser struct {
 	config         Parser
 	pointsMayGroup bool // true if a point may be a thousands separator
+	noHints        bool // true if the caller discards errors
 	missing        []string
 	numbers        []numberParser       // one parser per column
 	ids            []map[string]float64 // per column, maps each id that the schema lists to its number
@@ -160,7 +161,7 @@ func (f *fieldParser) rejectGrowth(
 // addNumberHint adds a hint to the error for a rejected number. The hint names a command-line flag
 // that would make the text valid. Errors that already suggest a flag are returned unchanged.
 func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) error {
-	if c.Kind != schemas.Numeric && (c.Kind != schemas.ID || schemas.Named(c)) ||
+	if f.noHints || c.Kind != schemas.Numeric && (c.Kind != schemas.ID || schemas.Named(c)) ||
 		text == "" || errors.Is(err, validate.ErrThousands) ||
 		f.config.Numbers == "" && errors.Is(err, validate.ErrDecimalComma) {
 		return err

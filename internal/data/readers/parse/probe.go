@@ -27,6 +27,15 @@ func (p *Probe) Read(s *schemas.Schema, text string, into []float64) error {
 	return p.fields.parse(s, 0, text, into)
 }
 
+// Accepts reports whether Read would succeed for a column with one value. It rejects text much
+// faster, because it does not try the other number formats for a hint.
+func (p *Probe) Accepts(s *schemas.Schema, text string) bool {
+	p.fields.noHints = true
+	err := p.Read(s, text, make([]float64, 1))
+	p.fields.noHints = false
+	return err == nil
+}
+
 // IsMissing reports whether text, which must be trimmed, is configured to mean a missing value.
 func (p *Probe) IsMissing(text string) bool { return slices.Contains(p.fields.missing, text) }
 
