@@ -14,7 +14,8 @@ import (
 // When the leader is killed repeatedly during uploads, every round commits and each update with a
 // receipt is counted once.
 func TestLeaderKilled(t *testing.T) {
-	kills := tier.Long.Size(1, 2)
+	tier.Long.Require(t)
+	kills := tier.Size(2)
 	s := federation(t)
 	rounds := 200 * kills // many rounds pass while a coordinator restarts; the test stops the job
 	s.submit("stress", map[string]string{"rounds": fmt.Sprint(rounds),

@@ -5,6 +5,7 @@ import (
 	"math"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/predict"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/internal/fixture"
@@ -12,6 +13,7 @@ import (
 )
 
 func TestArraysTrainInBothFidelities(t *testing.T) {
+	tier.Long.Require(t)
 	dir := fixture.Unzip(t, "dataset/testdata/arrays.zip")
 	for _, c := range []struct{ path, partition, architecture string }{
 		{"clients", "natural", ""}, {"hub", "dirichlet", ""}, {"flat.npz", "shards", ""},

@@ -178,6 +178,7 @@ func TestAsynchronousRulesHold(t *testing.T) {
 // stateful rule, a randomised rule and a rule that is neither, each with and without Byzantine
 // nodes.
 func TestAsynchronousRulesAreReproducible(t *testing.T) {
+	tier.Long.Require(t)
 	for _, rule := range []fedavg.RobustSettings{{Rule: "centred-clipping", F: 2, Radius: .1},
 		{Rule: "median", F: 1, Bucket: 2}, {Rule: "krum", F: 1}} {
 		for _, byzantine := range []attack.Settings{{}, {Attack: "min-max", Share: .2}} {

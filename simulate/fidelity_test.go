@@ -38,6 +38,9 @@ func TestFidelitiesAgree(t *testing.T) {
 	t.Parallel()
 	for _, c := range strategySettings {
 		t.Run(c.Name, func(t *testing.T) {
+			if c.Name != "fedavg" {
+				tier.Long.Require(t)
+			}
 			t.Parallel()
 			x := c.experiment()
 			x.Rounds, x.Evaluation = 3, EvaluationSettings{}

@@ -41,6 +41,7 @@ func TestControlsInBothFidelities(t *testing.T) {
 
 // A steep decay leaves the first round unchanged, and stops learning in the later ones.
 func TestControlsDecayReachesEveryLearner(t *testing.T) {
+	tier.Long.Require(t)
 	private := func(x *Experiment) {
 		x.Local.Steps, x.Local.Batch, x.Local.LearningRate = 0, 0, .1
 		x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 8, SampleRate: .5}

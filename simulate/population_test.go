@@ -93,6 +93,7 @@ func TestDeviceRunComparesPoolsOfRounds(t *testing.T) {
 }
 
 func TestDeviceExperimentRefusals(t *testing.T) {
+	tier.Long.Require(t)
 	for want, change := range map[string]func(*Experiment, *RunConfig){
 		"expected devices":  func(x *Experiment, _ *RunConfig) { x.Population = "phones" },
 		"may never return":  func(x *Experiment, _ *RunConfig) { x.Strategy.Name = "scaffold" },

@@ -113,6 +113,7 @@ choir.serve_strategy(aggregate)`)
 }
 
 func TestPersonalAccuracyOfEveryRound(t *testing.T) {
+	tier.Long.Require(t)
 	tuned := PersonalSettings{Holdout: .2, Epochs: 2}
 	fedper := fedavg.StrategySettings{Name: "fedper", PersonalLast: 1}
 	for name, change := range map[string]func(*Experiment){
@@ -195,6 +196,7 @@ func TestPersonalAccuracyNeedsTestOwners(t *testing.T) {
 }
 
 func TestTaskAndValidationMetricsOfEveryRound(t *testing.T) {
+	tier.Long.Require(t)
 	r := resultOf(t, Experiment{Data: DataSettings{Name: "trips"}, Rounds: 2,
 		Architecture: model.Architecture{Name: "mlp", Hidden: []int{4}},
 		Partition:    partition.Settings{Kind: "iid", Nodes: 2}, StopEarly: StopEarly{Patience: 5},

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/partition"
 )
@@ -70,6 +71,7 @@ var strategySettings = []strategyCase{
 }
 
 func TestEveryStrategyLearns(t *testing.T) {
+	tier.Long.Require(t)
 	var tested []string
 	for _, c := range strategySettings {
 		tested = append(tested, c.Name)

@@ -86,6 +86,7 @@ func resting() string {
 }
 
 func TestAShopThatDiffersServesItsOwnRule(t *testing.T) {
+	tier.Long.Require(t)
 	for name, keys := range map[string]string{"network": "",
 		"masked trees": "architecture: {name: trees}\nprivacy: {updates: masked}"} {
 		t.Run(name, func(t *testing.T) {

@@ -30,6 +30,7 @@ func (l *life) waitingFor(exit int, line string) string {
 // With --wait, one command orders an erasure and lists the confirmations. It exits when all nodes
 // have confirmed.
 func TestEraseWaitsForAnswers(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		const erase = "privacy erase --owner 17 --context ./olga "

@@ -183,6 +183,7 @@ func TestFinalLedgerPassesWhatIsLeftToOneSuccessor(t *testing.T) {
 
 // Without a node policy, only the coordinators' epsilon cap protects the rows.
 func TestCapFollowsTheRows(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		m.capAt(3)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"choir.example/internal/encoding/sparse"
+	"choir.example/internal/testutil/tier"
 )
 
 func emptyModel(ids int) Model { return View(make([]float32, Size(ids, Width(ids))), ids) }
@@ -130,6 +131,7 @@ func TestSumOfFullSketchesDecodes(t *testing.T) {
 
 // Each node has one customer for a pair of rare items, so only the federation reaches the threshold.
 func TestRareItemsGetNeighboursAcrossNodes(t *testing.T) {
+	tier.Long.Require(t)
 	const rare = maxFrequent + 1
 	s := catalogue(t, rare+3)
 	var logs []*Log

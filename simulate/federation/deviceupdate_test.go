@@ -7,11 +7,13 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 func TestStopAndContinueApplyAnUpdateForDevices(t *testing.T) {
+	tier.Long.Require(t)
 	withDevices(t, 1, visits(t), func(f *deviceFleet) {
 		f.installVisitors(3)
 		const keys = plainUpdates + "every: 24h\nrounds: 1\ngoal: 3\nminimum_validation_rows: "

@@ -426,6 +426,7 @@ func (f *servingFleet) push(t *testing.T, spec *choirv1.JobSpec, file []byte) er
 // An imported model is evaluated by the nodes on their own rows, and is then released and served.
 // If a file cannot be released, no job is created.
 func TestPushedModelIsMeasuredByNodes(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	f, spec := startServing(t, 3, 2)
 	runJob(t, f.Federation, spec)

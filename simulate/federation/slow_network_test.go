@@ -137,6 +137,7 @@ func TestSlowLineKeepsItsConnection(t *testing.T) {
 // While a node works on a task, operators can see its progress, and the node still applies a
 // rollback. It stops working when its round is over.
 func TestNodeListensWhileItWorks(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		for i, name := range []string{"first", "second"} {
 			s.submit(name, 4+i, nil)
@@ -170,6 +171,7 @@ func TestNodeListensWhileItWorks(t *testing.T) {
 
 // A round does not wait long for a node whose transfer has stalled.
 func TestRoundGivesUpAStalledNode(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.lines[far].Set(slowline.Shape{Up: 32})
 		s.submit("job", wide, noRelease)

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/datatest"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/testutil/tier"
 )
 
 // purchaseLog returns orders of three lines. The header's first columns name the order, the
@@ -23,6 +24,7 @@ func purchaseLog(header string, more func(i int, r *rand.Rand) []any) string {
 }
 
 func TestDraftFindsQuantitiesAndCancellations(t *testing.T) {
+	tier.Long.Require(t)
 	const english, date = "InvoiceNo,CustomerID,InvoiceDate,StockCode,", "2026-03-04 10:00:00"
 	for _, c := range []struct{ header, values, want string }{
 		{english + "Quantity", "1|6|-2", "quantity"},
@@ -109,6 +111,7 @@ func TestDraftOmitsItemsThatLookPersonal(t *testing.T) {
 }
 
 func TestWideExportListsALargeCatalogue(t *testing.T) {
+	tier.Long.Require(t)
 	const items, unused = 2000, 400 // an equal share of the memory would hold 1,500 items
 	header := "customer_id,minute,sku"
 	for i := range unused {

@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"choir.example/internal/data/readers"
+	"choir.example/internal/testutil/tier"
 )
 
 func TestSingleFileRecordsOnlyItsFirstRows(t *testing.T) {
+	tier.Long.Require(t)
 	const rows, size = 2048, maxLogBytes / 1024
 	d := &drafter{byName: map[string]int{}, how: readers.CSV{}, keepsValues: true}
 	p := d.add("text", 1)

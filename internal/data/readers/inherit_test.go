@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/testutil/tier"
 )
 
 const linesJSON = `{"name":"lines","unit":"line","label":"cancelled","ignore":["vendor"],"columns":[
@@ -115,6 +116,7 @@ func TestInheritRejectsFilesThatWouldGiveWrongLabels(t *testing.T) {
 }
 
 func TestInheritFromADistantLine(t *testing.T) {
+	tier.Long.Require(t)
 	// Long order numbers fill several generations of remembered groups quickly.
 	order := func(i int) string { return fmt.Sprint(i, strings.Repeat("x", 8000)) }
 	const orders = 7000

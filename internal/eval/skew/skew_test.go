@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -167,6 +168,7 @@ func TestFindings(t *testing.T) {
 }
 
 func TestOrdinaryDaysAreQuiet(t *testing.T) {
+	tier.Long.Require(t)
 	m, rng := trained(t, schemas.InputsPiecewise), rand.New(rand.NewPCG(1, 3))
 	own := history(rng, 1)
 	for day := range 200 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -55,6 +56,7 @@ func (o *orders) rows(n int) (rows []schemas.Row) {
 
 // If its folds split orders, the model memorises them, and loses 5 to 9 % on new orders.
 func TestRandomLabelsOfOrdersGiveNoGain(t *testing.T) {
+	tier.Long.Require(t)
 	for _, kind := range []string{yesOrNo, number} {
 		o := newOrders(t, kind)
 		w := world{release: o.release, label: labelOf(o.release)}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // inModule creates a module with one test file and makes it the working directory.
@@ -41,6 +43,7 @@ func wantFailure(t *testing.T, selection string, texts ...string) string {
 }
 
 func TestReportEndsWithACommandThatRepeatsTheFailure(t *testing.T) {
+	tier.Long.Require(t)
 	inModule(t, `
 		func TestUnit(t *testing.T)  { t.Error("another tier") }
 		func TestGood(t *testing.T)  { tier.Long.Require(t) }
@@ -66,6 +69,7 @@ func TestReportEndsWithACommandThatRepeatsTheFailure(t *testing.T) {
 }
 
 func TestReportExplainsBrokenPackages(t *testing.T) {
+	tier.Long.Require(t)
 	const long = `func TestA(t *testing.T) { tier.Long.Require(t); `
 	for want, tests := range map[string]string{
 		"undefined: typo": long + `typo() }`,

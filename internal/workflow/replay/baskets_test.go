@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 )
 
 func basketsSchema() string {
@@ -62,6 +63,7 @@ func replayOrders(t *testing.T, lines []string, nodesBy, keys string, feedback b
 }
 
 func TestBasketsAreScoredOnWhatTheNodeKnew(t *testing.T) {
+	tier.Long.Require(t)
 	const ndcg = "ndcg@10"
 	r := replayOrders(t, orderLines(), "shop", "", false)
 	// A customer on two nodes would have a short history, and a cancelled item would be new.
@@ -81,6 +83,7 @@ func TestBasketsAreScoredOnWhatTheNodeKnew(t *testing.T) {
 }
 
 func TestBasketScoresIgnoreHowRowsArrive(t *testing.T) {
+	tier.Long.Require(t)
 	lines, rng := orderLines(), rand.New(rand.NewPCG(1, 1))
 	for c := range 30 { // These orders reveal whether the cancellations reached the nodes.
 		for _, item := range []int{c + 1, c + 2, rng.IntN(60)} {
@@ -100,6 +103,7 @@ func TestBasketScoresIgnoreHowRowsArrive(t *testing.T) {
 }
 
 func TestSequenceModelsAreScoredOnRows(t *testing.T) {
+	tier.Long.Require(t)
 	r := replayOrders(t, orderLines(), "", "recommend: counts\nrecency: 0.5", false)
 	if r.Baskets != nil || r.Metric != "hr@10" {
 		t.Errorf("a sequence model has %v and %s", r.Baskets, r.Metric)

@@ -72,6 +72,7 @@ func TestExtendedRunEqualsLongRun(t *testing.T) {
 
 // A mistyped number of rounds can be corrected, even to the original number.
 func TestInterruptedRunTakesOtherRounds(t *testing.T) {
+	tier.Long.Require(t)
 	for _, rounds := range []int{3, 5, 12} {
 		cfg := resumable(t, "")
 		outcome(t, cfg)
@@ -124,6 +125,7 @@ func TestRefusedExtensionKeepsTheRun(t *testing.T) {
 }
 
 func TestSweepContinuesShorterCells(t *testing.T) {
+	tier.Long.Require(t)
 	short, long, other := quick(1, 0, 1), quick(1, 0, 1), quick(2, 0)
 	long.Experiment.Rounds, long.Label, other.Experiment.Rounds = 5, "rounds=5", 5
 	cfg := testConfig(t, short)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
 )
@@ -80,6 +81,7 @@ func TestInvalidSetupsDoNotStopTheOthers(t *testing.T) {
 }
 
 func TestShardsAddUpToTheSweep(t *testing.T) {
+	tier.Long.Require(t)
 	cfg := testConfig(t, quick(1, 0, 1, 2))
 	for i, want := range []int{2, 1} {
 		cfg.Shard = Shard{Index: i, Count: 2}
@@ -96,6 +98,7 @@ func TestShardsAddUpToTheSweep(t *testing.T) {
 }
 
 func TestInterruptedSweepResumesWithTheSameModels(t *testing.T) {
+	tier.Long.Require(t)
 	cfg := testConfig(t, quick(1, 0, 1))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

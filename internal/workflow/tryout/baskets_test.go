@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // receipts returns five orders, at times 0 to 40, for each of 200 customers. A customer has one of
@@ -70,6 +72,7 @@ func TestFederationFindsNewItems(t *testing.T) {
 }
 
 func TestRowOrderChangesNoBasketMetric(t *testing.T) {
+	tier.Long.Require(t)
 	shuffled := receipts()
 	rand.New(rand.NewPCG(3, 4)).Shuffle(len(shuffled), func(i, j int) {
 		shuffled[i], shuffled[j] = shuffled[j], shuffled[i]

@@ -99,6 +99,7 @@ func TestAnHonestColumnMattersMostAndAllMetricsAgree(t *testing.T) {
 }
 
 func TestFewPositiveTestRowsAreExplained(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	rows := 0
 	r := run(t, orders(t, 1, 100, "kind: boolean", func(_ *rand.Rand, _, refund float64) any {

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/infer"
+	"choir.example/internal/testutil/tier"
 	"choir.example/internal/workflow/tryout/leakage"
 )
 
@@ -47,6 +48,7 @@ func paymentsFile(open int) string {
 }
 
 func TestDraftsChooseAHistory(t *testing.T) {
+	tier.Long.Require(t)
 	daily := stepping(0, 1, 0, time.DateOnly)
 	sales, payments := seriesFile(3, 4, daily), paymentsFile(0)
 	replace := func(file, pattern, with string) string {

@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/testutil/tier"
 	"choir.example/internal/usererr"
 )
 
@@ -214,6 +215,7 @@ func checkDrafts(t *testing.T, cases map[string]draftCase) {
 func all(texts ...string) []string { return texts }
 
 func TestDraftDerivesLabels(t *testing.T) {
+	tier.Long.Require(t)
 	web, mall, olist := all(webShop(4001), webShop(4101)), all(mall()), all(deliveries())
 	const status = "Financial Status"
 	checkDrafts(t, map[string]draftCase{
@@ -267,6 +269,7 @@ func TestDraftDerivesLabels(t *testing.T) {
 }
 
 func TestDraftMeasuresDatesFromTheOrder(t *testing.T) {
+	tier.Long.Require(t)
 	olist := all(deliveries())
 	checkDrafts(t, map[string]draftCase{
 		"earlier and later dates": {files: olist, label: "price",
@@ -290,6 +293,7 @@ func TestDraftMeasuresDatesFromTheOrder(t *testing.T) {
 }
 
 func TestDraftFindsGroups(t *testing.T) {
+	tier.Long.Require(t)
 	web := all(webShop(4001), webShop(4101))
 	const status = "Financial Status"
 	// The lines of order i%100 are far apart.

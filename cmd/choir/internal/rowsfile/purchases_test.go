@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // sales returns the files of two shops, with 100 orders of three lines. The first order is a guest's.
@@ -25,6 +27,7 @@ func sales(customer, label string, item func(line int) string) []string {
 func teas(line int) string { return fmt.Sprint("tea ", line%31) }
 
 func TestDraftRecognisesPurchaseLogs(t *testing.T) {
+	tier.Long.Require(t)
 	baskets, forced := all("baskets: true"), DraftFlags{Baskets: true}
 	unnamed := sales("customer_id", "what", teas)
 	checkDrafts(t, map[string]draftCase{

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/testutil/tier"
 )
 
 func write(t *testing.T, text string) File {
@@ -95,6 +96,7 @@ func from(first int) func(int) bool { return func(i int) bool { return i >= firs
 func scattered(i int) bool          { return i%10 == 3 }
 
 func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
+	tier.Long.Require(t)
 	for name, c := range map[string]struct {
 		columns string
 		rows    int            // default: 2000

@@ -12,6 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate"
 )
 
@@ -61,6 +62,7 @@ func sampleOf(of reflect.Type, i int) string {
 }
 
 func TestEverySettingCanBeSwept(t *testing.T) {
+	tier.Long.Require(t)
 	file, grids := externalFile(t), gridsOf("", reflect.TypeFor[simulate.Experiment]())
 	if len(grids) < 100 || !slices.Contains(grids, "strategy.settings.my-key=1,2") {
 		t.Fatalf("settings are missing from %q", grids)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/testutil/tier"
 	"choir.example/internal/workflow/sweep"
 )
 
@@ -44,6 +45,7 @@ func countCells(t *testing.T, f gridFlags) (int, error) {
 }
 
 func TestGridCombinations(t *testing.T) {
+	tier.Long.Require(t)
 	f := gridFlags{Grid: []string{"rounds=1,2", "architecture.hidden=[3,4],[5]"},
 		List: []string{"strategy.name=fedprox,strategy.mu=1", "strategy.name=fedavg"}}
 	all, err := f.combinations()

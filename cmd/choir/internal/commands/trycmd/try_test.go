@@ -97,6 +97,7 @@ func TestSeriesArePrinted(t *testing.T) {
 
 // choir up submits the job file, so the file must contain the settings that choir try used.
 func TestTheJobFileHasTheSettingsOfTheTrial(t *testing.T) {
+	tier.Long.Require(t)
 	r, dir := compareModels(t, parcelsSchema, "kg,postage", 30, parcel)
 	schema, err := rowsfile.ReadSchema(filepath.Join(dir, "schema.yaml"))
 	if err != nil {
