@@ -1,7 +1,8 @@
 # Builds what several stages use. Stages call these functions through once.
 
-# The released commits. Every later version opens what they stored and offers what they offered.
-earlier=(9dce6c9 eccf927 60732f94 4fc93bbf)
+# The released commits, oldest first. Every later version opens what they stored and offers what
+# they offered.
+earlier=(9dce6c9 eccf927 60732f94 4fc93bbf 08cc06ab6)
 
 choir=$work/choir
 

@@ -19,7 +19,7 @@ const (
 	V2 = 2 // commit eccf927
 	V3 = 3 // commit 60732f94
 	V4 = 4 // commit 4fc93bbf
-	V5 = 5
+	V5 = 5 // commit 08cc06ab6
 
 	// Oldest is the version that every build of choir supports.
 	Oldest = V1
