@@ -222,8 +222,10 @@ func addressesOf(s *choirv1.StatusReply) (addresses []string) {
 }
 
 // newToken creates a join token for one node.
-func newToken(ctx context.Context, f *client.Federation, life time.Duration) (string, error) {
-	reply, err := f.Operators().CreateToken(ctx, &choirv1.CreateTokenRequest{
+func newToken(
+	ctx context.Context, f *client.Federation, life time.Duration, labels map[string]string,
+) (string, error) {
+	reply, err := f.Operators().CreateToken(ctx, &choirv1.CreateTokenRequest{Labels: labels,
 		LifetimeMs: uint64(life.Milliseconds()), Role: string(seal.RoleNode)})
 	return reply.GetToken(), client.Explain(err)
 }

@@ -25,13 +25,14 @@ import (
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // InviteCommand implements `choir invite`.
 type InviteCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name   string        `arg:"" help:"Name of the node on the new machine." identifier:""`
+	Name   string        `arg:"" help:"Name of the new node, or of an enrolled node that must reconnect." identifier:""`
 	Job    []string      `help:"A job to invite the node for. Can be repeated. Default: the jobs in the directory of choir up, or elsewhere all active jobs." placeholder:"NAME" identifier:""`
 	Like   string        `help:"Copy the format options from this existing shop. Choose a shop that formats its files in the same way as the new shop. Default: the first running shop." placeholder:"SHOP" identifier:""`
 	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
@@ -47,6 +48,9 @@ new machine and run choir join there.
 The file contains a join token and the terms: each job's purpose, schema, protection and minimum
 cohort. In a directory with local shops, it also has their number and date formats. It contains no
 rows. Anyone who has the file can join, so send it over a trusted channel.
+
+Invite an enrolled node again if the coordinator's address has changed, or if the node's certificate
+expired over 30 days ago. The node keeps its name, keys and data.
 
 Example: choir invite east`
 }
@@ -78,10 +82,12 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if err := c.checkNameUnused(ctx, f); err != nil {
+	enrolled, err := c.enrolledNode(ctx, f)
+	if err != nil {
 		return err
 	}
-	if inv.Token, err = newToken(ctx, f, c.Expiry); err != nil {
+	// A node that enrols again takes the token's labels, by which jobs select it.
+	if inv.Token, err = newToken(ctx, f, c.Expiry, enrolled.GetLabels()); err != nil {
 		return err
 	}
 	text, err := json.MarshalIndent(inv, "", "  ")
@@ -91,27 +97,29 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := seal.WriteFile(out, append(text, '\n')); err != nil {
 		return err
 	}
-	return c.printInstructions(t, out, inv)
+	return c.printInstructions(t, out, inv, enrolled != nil)
 }
 
-// checkNameUnused returns an error if a node has ever enrolled under the invited name.
-func (c *InviteCommand) checkNameUnused(ctx context.Context, f *client.Federation) error {
+// enrolledNode returns the node that has the invited name, or nil if the name is unused. It fails
+// if that node can never join again.
+func (c *InviteCommand) enrolledNode(
+	ctx context.Context, f *client.Federation,
+) (*choirv1.NodeStatus, error) {
 	nodes, err := f.Nodes(ctx)
 	if err != nil {
-		return client.Explain(err)
+		return nil, client.Explain(err)
 	}
 	for _, n := range nodes {
 		if n.Name != c.Name {
 			continue
 		}
-		reason := "is already enrolled"
 		if n.Revoked {
-			reason = "was revoked or has left"
+			return nil, usererr.WithHint(fmt.Errorf("node %s was revoked or has left", n.Name),
+				"node names cannot be reused, so choose another name, such as "+numberedName(n.Name, 2))
 		}
-		return usererr.WithHint(fmt.Errorf("node %s %s", n.Name, reason),
-			"node names cannot be reused, so choose another name, such as "+n.Name+"-2")
+		return n, nil
 	}
-	return nil
+	return nil, nil
 }
 
 // openDeployment returns the running federation of the `choir up` directory in which the command
@@ -252,7 +260,9 @@ func (d *deployment) tableOf(ctx context.Context, shop, name string) (store.Tabl
 	return store.Table{}, cmp.Or(err, fmt.Errorf("node %s has no table %s", shop, name))
 }
 
-func (c *InviteCommand) printInstructions(t *cli.Terminal, out string, inv invitation) error {
+func (c *InviteCommand) printInstructions(
+	t *cli.Terminal, out string, inv invitation, enrolled bool,
+) error {
 	token, err := seal.ParseToken(inv.Token)
 	if err != nil {
 		return fmt.Errorf("parse the coordinator's response: %w", err)
@@ -262,9 +272,18 @@ func (c *InviteCommand) printInstructions(t *cli.Terminal, out string, inv invit
 			"machine, restart choir up with an --address that it can reach, and run choir invite again\n",
 			token.Addresses[0])
 	}
+	file := cli.ShellQuote(filepath.Base(out))
+	next := "run this on the new machine:\n  choir join " + file + " [DATA FILE]"
+	if enrolled {
+		fmt.Fprintf(t.Err, "choir: warning: node %s is already enrolled, so choir join needs that "+
+			"node's directory\nhint: for a new machine, choose another name, such as %s\n",
+			c.Name, numberedName(c.Name, 2))
+		next = "restart the node with it:\n  choir join " + file + " [--dir DIR]\n" +
+			"If choir token list shows the token as open afterwards, revoke it:\n" +
+			"  choir token revoke " + token.ID
+	}
 	expires := token.Expires.UTC().Format(time.RFC3339)
 	return c.PrintResult(t, t.Out, map[string]any{"name": c.Name, "file": out, "id": token.ID,
 		"expires": expires, "addresses": token.Addresses},
-		"%s lets one machine join until %s. Send it over a trusted channel, and run this on the new "+
-			"machine:\n  choir join %s [DATA FILE]", out, expires, cli.ShellQuote(filepath.Base(out)))
+		"%s lets one machine join until %s. Send it over a trusted channel, and %s", out, expires, next)
 }

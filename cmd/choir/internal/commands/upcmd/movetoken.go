@@ -41,10 +41,8 @@ func (c *MoveCommand) successorToken(
 		if err := confirm(); err != nil {
 			return err
 		}
-		reply, err := f.Operators().CreateToken(ctx, &choirv1.CreateTokenRequest{Labels: labels,
-			LifetimeMs: uint64(moveTokenLifetime.Milliseconds()), Role: string(seal.RoleNode)})
-		token = reply.GetToken()
-		return client.Explain(err)
+		token, err = newToken(ctx, f, moveTokenLifetime, labels)
+		return err
 	})
 	return token, err
 }

@@ -239,7 +239,7 @@ func (d *deployment) enrol(ctx context.Context, s *shop) error {
 	if err != nil {
 		return err
 	}
-	text, err := newToken(ctx, f, localTokenLifetime)
+	text, err := newToken(ctx, f, localTokenLifetime, nil)
 	if err != nil {
 		return err
 	}
