@@ -12,3 +12,7 @@ fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sH22x", b"lo", 1))'
   done
   echo "no network namespace here: the ports in compat/README.md must be free" >&2
 fi
+
+# The scripts start Python hundreds of times, so skip launchers such as pyenv and the site packages.
+python=$(python3 -c 'import sys; print(sys.executable)') || exit 2
+python3() { "$python" -S "$@"; }

@@ -4,6 +4,7 @@
 set -u
 [ $# = 2 ] || { echo "usage: open.sh BINARY FIXTURE.tar.gz" >&2; exit 2; }
 . "$(dirname "$0")/isolate.sh"
+. "$(dirname "$0")/lapsed.sh"
 choir=$(readlink -f "$1") fixture=$(readlink -f "$2") here=$(dirname "$(readlink -f "$0")")
 work=$(mktemp -d) daemons=() passed=0 failures=()
 
@@ -60,7 +61,7 @@ for i in 1 2 3; do daemon c$i coordinator; done
 for i in 1 2 3; do check "coordinator c$i" ready 961$i; done
 for i in 1 2; do
   daemon n$i node
-  if ! ready 968$i >/dev/null; then # it was away for longer than its certificate lasts, and needs a new token
+  if lapsed n$i n$i.log 968$i; then
     kill "${daemons[-1]}"
     wait "${daemons[-1]}"
     "$choir" token create --label region=$i --out again$i.token >/dev/null

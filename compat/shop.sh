@@ -9,6 +9,7 @@ set -u
 [[ $# = 3 && $1 =~ ^(make|open)$ ]] ||
   { echo "usage: shop.sh make|open BINARY FIXTURE.tar.gz" >&2; exit 2; }
 . "$(dirname "$0")/isolate.sh"
+. "$(dirname "$0")/lapsed.sh"
 choir=$(readlink -f "$2") fixture=$(readlink -m "$3") here=$(dirname "$(readlink -f "$0")")
 work=$(mktemp -d) daemons=() passed=0 failures=()
 jobs=(default trees masked coded window)
@@ -28,8 +29,8 @@ start() {
   daemons+=($!)
 }
 
-# ready ROLE CONFIG [WAIT]
-ready() { "$choir" "$1" ready --config "$2" --wait "${3:-3m}"; }
+# ready ROLE CONFIG
+ready() { "$choir" "$1" ready --config "$2" --wait 3m; }
 
 # check NAME COMMAND...: runs a command, and keeps the end of what it says if it fails.
 check() {
@@ -202,7 +203,7 @@ open_fixture() {
   check "coordinator" ready coordinator c1.yaml
   for i in 1 2 3; do
     start node --config n$i.yaml
-    if ! ready node n$i.yaml 20s >/dev/null 2>&1; then # its certificate ran out: it needs a token
+    if lapsed n$i daemons.log 970$i; then
       kill "${daemons[-1]}"
       wait "${daemons[-1]}"
       "$choir" token create --out again$i.token >/dev/null

@@ -3,11 +3,13 @@
 # approval, feedback, a rollback, and a cluster backup.
 #   tasks.sh make BINARY FIXTURE.tar.gz   writes the fixture, from examples/shop and compat/recommend
 #   tasks.sh open BINARY FIXTURE.tar.gz   prints what fell short; exit 0 if everything opened
+# COMPAT_CHECKOUT names the source of BINARY, if that is not this checkout.
 set -u
 [[ $# = 3 && $1 =~ ^(make|open)$ ]] || { echo "usage: tasks.sh make|open BINARY FIXTURE.tar.gz" >&2; exit 2; }
 . "$(dirname "$0")/isolate.sh"
+. "$(dirname "$0")/lapsed.sh"
 choir=$(readlink -f "$2") fixture=$(readlink -m "$3") here=$(dirname "$(readlink -f "$0")")
-examples=$here/../examples/shop work=$(mktemp -d)
+examples=$(readlink -f "${COMPAT_CHECKOUT:-$here/..}")/examples/shop work=$(mktemp -d)
 cd "$work" || exit 2
 export CHOIR_CONTEXT=$work/context CHOIR_PASSPHRASE_FILE=$work/passphrase
 jobs=(delivery questions recommend risk private) pids=() bad=() ok=0
@@ -78,11 +80,11 @@ open_fixture() {
   tar xzf "$fixture" || exit 2
   check "old bundle" verified run.bundle
   start coordinator --config c1.yaml; check coordinator ready coordinator c1.yaml
-  local j
+  local j port=9690
   for j in "${jobs[@]}"; do
     check "$j: rows" same "$j/data.json" "$choir" data list --config "$j/node.yaml" -o json
     start node --config "$j/node.yaml"
-    if ! "$choir" node ready --config "$j/node.yaml" --wait 10s >/dev/null 2>&1; then # its certificate ran out: it needs a token
+    if lapsed "$j" daemons.log $((++port)); then
       kill "${pids[-1]}"; wait "${pids[-1]}"; "$choir" token create --label "job=$j" --out "$j/again" >/dev/null
       start node --join-file "$j/again" --config "$j/node.yaml"
     fi
