@@ -27,12 +27,17 @@ have_commit() {
 
 earlier_binary() { echo "$cache/releases/$(go env GOVERSION)/choir-$1"; }
 
+# extract_earlier COMMIT puts its source in $work/COMMIT.
+extract_earlier() {
+  have_commit "$1" && mkdir -p "$work/$1" && git archive "$1" | tar x -C "$work/$1"
+}
+
 # build_earlier COMMIT builds its binary, unless an earlier run has.
 build_earlier() {
   local binary
   binary=$(earlier_binary "$1")
   [ ! -x "$binary" ] || return 0
-  have_commit "$1" && mkdir -p "$work/$1" "${binary%/*}" && git archive "$1" | tar x -C "$work/$1" &&
+  once extract_earlier "$1" && mkdir -p "${binary%/*}" &&
     lazy_gc go -C "$work/$1" build -buildvcs=false -ldflags '-s -w' -o choir ./cmd/choir &&
     mv "$work/$1/choir" "$binary"
 }
