@@ -52,6 +52,12 @@ type lifeModel struct {
 	states    map[string]lifeJobState
 	answers   map[string]map[*rawRow]servedAnswer // by the digest of the served model
 	checked   map[string]bool                     // comparisons that were already made
+
+	splits     map[int64]bool             // by order: whether a node chose it for validation
+	copies     map[rowWithHistory]*rawRow // the results of withHistory
+	listed     map[string][]string        // the categories or items of each model, by digest
+	proposable map[[2]string]bool         // each shop and value that it could propose at some point
+	added      map[[2]string]bool         // each job and value that it gained from a proposal
 }
 
 // lifeCentre is the part of the reference model that a restore of the coordinators rolls back.
@@ -66,9 +72,12 @@ func (c *lifeCentre) clone() *lifeCentre {
 }
 
 type lifeJob struct {
-	growth int // version of the job's schema
+	growth int    // version of the job's schema
+	keys   string // empty for a push
 	recurs bool
 	masked bool
+	// otherInputs is true if the job's model does not accept the test's requests.
+	otherInputs bool
 	// repeats is true if the recommender offers items that a customer already has. Otherwise repeat
 	// purchases are used only for training.
 	repeats bool
@@ -99,6 +108,9 @@ type lifeRelease struct {
 	// mayCut is true if the release may have been evaluated on the newest rows only, because its
 	// job trained on recent rows only or has many rows.
 	mayCut bool
+	// moved is true if a node has moved since the release. Its new name decides whether it gets a
+	// canary.
+	moved bool
 }
 
 func (r lifeRelease) isPublished() bool { return len(r.Variants) > 0 && r.Variants[0].Published }
@@ -114,7 +126,9 @@ func newLifeModel() lifeModel {
 	}
 	return lifeModel{lifeCentre: lifeCentre{decisions: map[string]string{}}, values: [][]string{values},
 		jobs: map[string]lifeJob{}, answers: map[string]map[*rawRow]servedAnswer{},
-		checked: map[string]bool{}}
+		checked: map[string]bool{}, splits: map[int64]bool{}, copies: map[rowWithHistory]*rawRow{},
+		listed: map[string][]string{}, proposable: map[[2]string]bool{},
+		added: map[[2]string]bool{}}
 }
 
 func (m *lifeModel) growth() int { return len(m.values) - 1 }
@@ -229,13 +243,25 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 		r.mustBeat = served.digest()
 	}
 	measured, forgot := l.lastCohort(r)
+	if l.kind.hasOrders() && r.isLive() {
+		m := l.modelOf("model pull m --variant float32 --version %d", r.Version)
+		if m == nil {
+			l.failf(ruleWorks, "release %d cannot be pulled", r.Version)
+		}
+		l.listed[r.digest()] = l.listedIn(m.Schema)
+		if l.kind.baskets {
+			l.checkBasketModel(r, m, measured)
+		}
+	}
 	rows := 0
 	for _, s := range l.shops {
 		rows += len(s.train) + len(s.validation)
 		if !measured[s.name] || job.public != nil {
 			continue
 		}
-		for _, row := range s.judged() {
+		evaluated := l.evaluated(s)
+		l.counts["straddling rows skipped"] += len(s.judged()) - len(evaluated)
+		for _, row := range evaluated {
 			value, listed := row.label.(string)
 			repeated := !job.repeats && slices.Contains(row.history, value)
 			if !repeated && (!listed || slices.Contains(l.values[job.growth], value)) {
@@ -287,12 +313,11 @@ func (l *life) serving(s *lifeShop) node.ModelInUse {
 // checkServing compares what nodes serve with the output of cluster nodes, and that output with the
 // releases.
 func (l *life) checkServing() {
-	var list struct {
-		Nodes []struct {
-			Name, State, Trouble string
-			Releases             []view.Delivery
-		}
+	type listed struct {
+		Name, State, Trouble string
+		Releases             []view.Delivery
 	}
+	var list struct{ Nodes []listed }
 	c := new(commandLine).Cluster.Nodes
 	c.ListFlags = l.flags()
 	l.read(&list, c.Run)
@@ -303,7 +328,8 @@ func (l *life) checkServing() {
 	if stable.Version < cut {
 		stable = lifeRelease{}
 	}
-	for i, s := range l.shops {
+	for _, s := range l.shops {
+		i := slices.IndexFunc(list.Nodes, func(n listed) bool { return n.Name == s.name })
 		told := append(list.Nodes[i].Releases, view.Delivery{Version: new(uint64(0))})[0]
 		if told.Due < stable.Version || told.Due > newest.Version {
 			l.failf(ruleServes, "release %d is meant for %s, want %d to %d", told.Due, s.name,
@@ -319,8 +345,12 @@ func (l *life) checkServing() {
 			l.checkShop(s, told)
 			l.checkRecalled(s)
 		}
+		if s.node != nil && l.kind.hasOrders() {
+			l.checkProposals(s)
+		}
 	}
-	if newest.Canary != nil && newest.Version > cut && (first < 2 || first == len(l.shops)) {
+	if newest.Canary != nil && newest.Version > cut && !newest.moved &&
+		(first < 2 || first == len(l.shops)) {
 		l.failf(rulePrinted, "the canary is meant for %d nodes", first)
 	}
 }
@@ -358,12 +388,16 @@ func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 // collectAnswers requests predictions from each served model for all validation rows that it has
 // not yet predicted.
 func (l *life) collectAnswers() {
+	if l.kind.baskets { // its metrics replay the past, which no request can do
+		return
+	}
+	var evaluated []*rawRow
+	for _, s := range l.shops {
+		evaluated = append(evaluated, l.evaluated(s)...)
+	}
 	for _, s := range l.running() {
 		served := l.serving(s)
-		rows := slices.Clone(l.jobs[l.release(served.Version).Job].public)
-		for _, other := range l.shops {
-			rows = append(rows, other.judged()...)
-		}
+		rows := slices.Concat(l.jobs[l.release(served.Version).Job].public, evaluated)
 		rows = slices.DeleteFunc(rows, func(r *rawRow) bool { return l.answers[served.Digest][r] != nil })
 		if served.Version == 0 || len(rows) == 0 {
 			continue
@@ -381,6 +415,9 @@ func (l *life) collectAnswers() {
 
 // metric evaluates a model from its served predictions. ok is false if no node has served them.
 func (l *life) metric(digest string, rows []*rawRow) (value float64, ok bool) {
+	if l.kind.baskets {
+		return 0, false
+	}
 	var answers []servedAnswer
 	for _, r := range rows {
 		answers = append(answers, l.answers[digest][r])
@@ -437,16 +474,19 @@ func (l *life) checkBetter(r lifeRelease) {
 
 // checkRows checks that a shop has the rows that it was given, and can find its customers' rows.
 func (l *life) checkRows(s *lifeShop) {
+	if l.kind.hasOrders() {
+		l.checkOrders(s)
+	}
 	status, err := s.node.Status()
 	l.must(err)
 	validation := len(s.judged())
-	train := len(s.train) + len(s.validation) - validation
+	train := len(matureRows(s.rows())) - validation
 	if status.Rows[store.Train] != train || status.Rows[store.Validation] != validation ||
 		status.Rows[store.Held] != len(s.notes) {
 		l.failf(rulePrinted, "%s has rows %v, want %d, %d and %d", s.name, status.Rows, train,
 			validation, len(s.notes))
 	}
-	if l.kind.label != nil || len(status.Models) == 0 {
+	if l.kind.label != nil || l.kind.baskets || len(status.Models) == 0 {
 		return
 	}
 	rows := []*rawRow{s.nextPurchase(s.train[0].customer), s.nextPurchase(s.train[len(s.train)-1].customer)}
@@ -476,6 +516,9 @@ func (l *life) checkLog() {
 		l.failf(ruleVerifies, "%s%v", said, err)
 	}
 	l.checkSpending(bundle)
+	if l.kind.hasOrders() {
+		l.checkExtensions()
+	}
 }
 
 // verify runs choir audit verify and returns its output. Like read, it skips the command-line

@@ -27,12 +27,18 @@ func (l *life) orderErasure() bool {
 		return false
 	}
 	gone, train, notes := s.train[0], slices.Clone(s.train), slices.Clone(s.notes)
+	if l.kind.hasOrders() { // the last customer may have new values
+		gone = pick(l, gone, s.train[len(s.train)-1])
+	}
 	order := l.order(fmt.Sprint(gone.customer), "--nodes "+s.name)
 	s.notes = slices.DeleteFunc(s.notes, func(customer int64) bool { return customer == gone.customer })
 	s.train = slices.DeleteFunc(s.train, func(r *rawRow) bool { return r.customer == gone.customer })
 	s.erased = gone
 	l.until("the order arrives", func() bool { return len(l.pending(s)) > 0 })
 	l.checkRows(s)
+	if l.kind.hasOrders() {
+		l.settle()
+	}
 	if l.rng.IntN(2) == 0 {
 		_, err := s.node.CancelErasures(l.t.Context(), []uint64{order})
 		l.must(err)

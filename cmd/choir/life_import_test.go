@@ -20,7 +20,7 @@ import (
 // pushONNX pushes a graph exported from PyTorch. The graph has one output, so it suits boolean and
 // numeric labels.
 func (l *life) pushONNX() bool {
-	if l.kind.metric != "auc" && l.kind.metric != "rmse" {
+	if l.kind.delayed || l.kind.metric != "auc" && l.kind.metric != "rmse" {
 		return false
 	}
 	job, text := lifeJob{growth: l.growth()}, ""
@@ -34,7 +34,7 @@ func (l *life) pushONNX() bool {
 func (l *life) submitFrozen() bool {
 	r := l.last(lifeRelease.isLive)
 	first := l.modelOf("model pull m --variant float32 --version %d", r.Version)
-	if first == nil {
+	if first == nil || l.kind.baskets {
 		return false
 	}
 	layers := first.Network.Layers()

@@ -69,6 +69,10 @@ func (l *life) feedbackInParts() bool {
 		l.customers++
 		first = rawRow{customer: l.customers, label: "v1"}
 		second = rawRow{customer: l.customers, label: "v2"}
+		if l.kind.baskets {
+			order := l.newOrder(l.customers)
+			first.order, first.at, second.order, second.at = order.order, order.at, order.order, order.at
+		}
 		asked, wrong = asked[:1], []string{"v7", "v8", "v9"}
 	}
 	reply, _ := l.ask(s, asked, true)

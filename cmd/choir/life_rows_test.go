@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"choir.example/node/store"
 )
@@ -20,7 +21,8 @@ type rawRow struct {
 	history  []string
 	label    any
 
-	validates bool // true if the node assigned this feedback row to the validation split
+	validates bool // true if the node assigned this row to the validation split
+	orderLine
 }
 
 // labelKind is the test's own description of a kind of label; it shares no code with choir. The
@@ -33,6 +35,13 @@ type labelKind struct {
 	metric     string
 	sign       float64 // -1 if a lower metric is better
 	measure    func(rows []*rawRow, answers []servedAnswer) float64
+	orderKind
+}
+
+// orderKind describes an export of orders, whose table has groups and a shareable column.
+type orderKind struct {
+	delayed bool // a label delay, inherited columns and history features
+	baskets bool
 }
 
 // servedAnswer holds the outputs of the prediction for one row, by name.
@@ -69,7 +78,7 @@ var (
 
 var labelKinds = []labelKind{
 	{"yes or no", tableSchema("kind: boolean"), func(_ *rawRow, signal float64) any { return signal > 0 },
-		goodTable, weakJob, "auc", 1, pairsInOrder},
+		goodTable, weakJob, "auc", 1, pairsInOrder, orderKind{}},
 	{"classes", tableSchema("kind: category, categories: [VALUES]"),
 		func(r *rawRow, signal float64) any { return map[bool]string{true: r.way, false: "v0"}[signal > -.3] },
 		goodTable, weakJob, "accuracy", 1, func(rows []*rawRow, answers []servedAnswer) (right float64) {
@@ -79,7 +88,7 @@ var labelKinds = []labelKind{
 				}
 			}
 			return right / float64(len(rows))
-		}},
+		}, orderKind{}},
 	{"a number", tableSchema("kind: numeric, min: -4, max: 4"),
 		func(_ *rawRow, signal float64) any { return math.Round(100*signal) / 100 },
 		goodTable, weakJob, "rmse", -1, func(rows []*rawRow, answers []servedAnswer) (squares float64) {
@@ -87,9 +96,13 @@ var labelKinds = []labelKind{
 				squares += math.Pow(answers[i].number("value")-r.label.(float64), 2)
 			}
 			return math.Sqrt(squares / float64(len(rows)))
-		}},
+		}, orderKind{}},
 	{"the next item", purchaseSchema, nil, []string{"recommend: counts", "rounds: 2\nlocal: {epochs: 3}"},
-		weakJob, "ndcg@10", 1, discountedGain},
+		weakJob, "ndcg@10", 1, discountedGain, orderKind{}},
+	{"a later return", returnsSchema, func(_ *rawRow, signal float64) any { return signal > 0 },
+		goodTable, weakJob, "auc", 1, pairsInOrder, orderKind{delayed: true}},
+	{name: "the next basket", schema: basketSchema, orderKind: orderKind{baskets: true},
+		good: []string{"recommend: baskets"}, weak: []string{"recommend: baskets"}},
 }
 
 // pairsInOrder computes the AUC.
@@ -127,6 +140,10 @@ func (l *life) drawRows(n, growth int, wrong bool) (rows []*rawRow, file string)
 	if wrong {
 		sign = -1
 	}
+	if l.kind.hasOrders() {
+		rows = l.drawOrders(n, growth, sign)
+		return rows, l.export(rows)
+	}
 	for l.kind.label == nil && len(rows) < n { // each customer buys four consecutive items
 		var history []string
 		l.customers++
@@ -154,6 +171,9 @@ func (l *life) drawRows(n, growth int, wrong bool) (rows []*rawRow, file string)
 
 // export returns the rows as the text of a file.
 func (l *life) export(rows []*rawRow) string {
+	if l.kind.hasOrders() {
+		return l.exportOrders(rows)
+	}
 	var b strings.Builder
 	for _, r := range rows {
 		fmt.Fprintf(&b, "%d,%d,%d,", r.id, r.customer, r.at)
@@ -183,7 +203,7 @@ type servedReply struct {
 }
 
 // ask requests predictions for raw rows from a shop's federated model. If byCustomer is true, the
-// node looks up each customer's purchase history.
+// node looks up each row's history.
 func (l *life) ask(s *lifeShop, rows []*rawRow, byCustomer bool) (servedReply, []servedAnswer) {
 	return l.askFor("shared", s, rows, byCustomer)
 }
@@ -191,6 +211,12 @@ func (l *life) ask(s *lifeShop, rows []*rawRow, byCustomer bool) (servedReply, [
 // askFor is like ask but selects the federated or the personal model.
 func (l *life) askFor(
 	answer string, s *lifeShop, rows []*rawRow, byCustomer bool,
+) (servedReply, []servedAnswer) {
+	return l.askWith(map[string]any{"k": 11, "answer": answer}, s, rows, byCustomer)
+}
+
+func (l *life) askWith(
+	parameters map[string]any, s *lifeShop, rows []*rawRow, byCustomer bool,
 ) (servedReply, []servedAnswer) {
 	var inputs []any
 	input := func(name, datatype string, of func(*rawRow) any) {
@@ -211,8 +237,22 @@ func (l *life) askFor(
 	default:
 		input("history", "BYTES", func(r *rawRow) any { return strings.Join(r.history, " ") })
 	}
+	if l.kind.hasOrders() && byCustomer {
+		input("order", "BYTES", func(r *rawRow) any { return fmt.Sprint("o", r.order) })
+		input("at", "FP64", func(r *rawRow) any { return r.at })
+	}
+	if l.kind.delayed && byCustomer {
+		input("customer", "INT64", func(r *rawRow) any { return r.customer })
+		input("till", "BYTES", func(r *rawRow) any { return fmt.Sprint("t", r.till) })
+	} else if l.kind.delayed {
+		for e, entity := range lifeEntities {
+			for f, name := range lifeFeatureNames {
+				input(entity+"_"+name, "FP64", func(r *rawRow) any { return r.features[e][f] })
+			}
+		}
+	}
 	var reply servedReply
-	body := map[string]any{"inputs": inputs, "parameters": map[string]any{"k": 11, "answer": answer}}
+	body := map[string]any{"inputs": inputs, "parameters": parameters}
 	if refusal := l.post(s, "infer", body, &reply); refusal != "" {
 		l.failf(ruleServes, "%s answers %s", s.name, refusal)
 	}
@@ -227,16 +267,23 @@ func (l *life) askFor(
 	return reply, answers
 }
 
-// judged returns a shop's validation rows. The test keeps feedback rows in s.train even if the node
-// uses them for validation, because they belong to the same customers.
+func (s *lifeShop) rows() []*rawRow { return slices.Concat(s.train, s.validation) }
+
+// judged returns a shop's validation rows with final labels. The test keeps rows in s.train even if
+// the node chose them for validation, because they belong to the same customers.
 func (s *lifeShop) judged() []*rawRow {
 	feedback := slices.DeleteFunc(slices.Clone(s.train), func(r *rawRow) bool { return !r.validates })
-	return slices.Concat(s.validation, feedback)
+	return matureRows(slices.Concat(s.validation, feedback))
 }
 
 // keepFeedback records a row that a shop has just accepted as feedback, and the split it was
 // assigned to.
 func (l *life) keepFeedback(s *lifeShop, row *rawRow) {
+	if l.kind.hasOrders() {
+		reportLabels([]*rawRow{row}, time.Now().Unix())
+		l.keepWithSplits(s, row)
+		return
+	}
 	status, err := s.node.Status()
 	l.must(err)
 	row.validates = status.Rows[store.Validation] > len(s.judged())

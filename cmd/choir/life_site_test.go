@@ -78,6 +78,8 @@ type lifeShop struct {
 	notes             []int64      // customers of the rows in the shop's second table
 	pinned            time.Time    // when the owner began to require masks; zero if never
 	alone             bool         // true if the shop trains local models
+	replaced          []string     // values that corrections have overwritten
+	withholds         bool         // true if the shop's schema marks no column as shareable
 }
 
 type lifeImport struct {
@@ -220,7 +222,7 @@ func (l *life) found() {
 	l.foundCluster()
 	l.writeSchema()
 	for i, variant := range []string{"float32", "float32", "float32", "int8"} {
-		s := &lifeShop{name: fmt.Sprint("n", i+1)}
+		s := &lifeShop{name: fmt.Sprint("n", i+1), withholds: i == 2}
 		l.shops = append(l.shops, s)
 		l.write(s.name+".yaml", "name: %[1]s\ndir: %[1]s\nvariant: %s\nkeep: %dd\nmemory: %dMiB\n"+
 			"queries: exact\nerasures: {delay: 5m}\n",
@@ -326,12 +328,22 @@ func (l *life) running() []*lifeShop {
 }
 
 func (l *life) writeSchema() {
+	l.write(fmt.Sprintf("schema-%d.yaml", l.growth()), "%s", l.schemaText())
+}
+
+func (l *life) schemaText() string {
 	id := "ignore: [id], columns: ["
 	if l.keyed() {
 		id = "columns: [{name: id, key: true},"
 	}
-	l.write(fmt.Sprintf("schema-%d.yaml", l.growth()), "%s",
-		strings.Replace(l.kind.schema(l.values[l.growth()]), "ID", id, 1))
+	return strings.Replace(l.kind.schema(l.values[l.growth()]), "ID", id, 1)
+}
+
+// storeOf returns the table of a running shop that jobs train on.
+func (l *life) storeOf(s *lifeShop) *store.Store {
+	table, err := s.node.Tables().Find(l.table())
+	l.must(err)
+	return table
 }
 
 // setSchema gives a shop the newest schema. Running nodes have no control socket in this test, so
@@ -339,23 +351,33 @@ func (l *life) writeSchema() {
 func (l *life) setSchema(s *lifeShop) {
 	s.growth = l.growth()
 	path := l.path(fmt.Sprintf("schema-%d.yaml", s.growth))
+	if l.kind.hasOrders() && s.withholds {
+		path = l.write("own.yaml", "%s", strings.Replace(l.schemaText(), "shareable: true,", "", 1))
+	}
 	if s.node == nil {
 		l.choir("data schema --config ./%s.yaml %s", s.name, path)
 		return
 	}
 	schema, err := rowsfile.ReadTableSchema(path)
 	l.must(err)
-	l.must(s.node.Store().SetSchema(schema))
+	_, err = s.node.Tables().SetSchema("", schema)
+	l.must(err)
 }
 
 func (l *life) importRows(s *lifeShop, part store.Part, n int, wrong bool) {
-	rows, text := l.drawRows(n, s.growth, wrong)
-	done := l.importFile(s, l.table(), part, text)
+	rows, _ := l.drawRows(n, s.growth, wrong)
+	done := l.importExport(s, part, rows)
 	if part == store.Train {
 		s.train, s.imports = append(s.train, rows...), append(s.imports, lifeImport{done.Import.ID, rows})
 	} else {
 		s.validation = append(s.validation, rows...)
 	}
+}
+
+// importExport imports rows into the table that jobs train on, which reports their labels.
+func (l *life) importExport(s *lifeShop, part store.Part, rows []*rawRow) store.Imported {
+	reportLabels(rows, newestTime(rows))
+	return l.importFile(s, l.table(), part, l.export(rows))
 }
 
 func (l *life) importFile(s *lifeShop, name string, part store.Part, text string) (done store.Imported) {

@@ -75,9 +75,35 @@ var lifeOperations = []lifeOperation{
 	{"restore", 1, (*life).restore},
 }
 
+// operations returns the actions that the kind has in addition to lifeOperations.
+func (k orderKind) operations() (all []lifeOperation) {
+	if k.delayed {
+		all = append(all, lifeOperation{"import an old export", 3, (*life).importOldExport},
+			lifeOperation{"declare outcomes complete", 2, (*life).declareComplete},
+			lifeOperation{"train privately on orders", 1, (*life).submitPrivate})
+	}
+	if k.baskets {
+		all = append(all, lifeOperation{"cancel purchases", 4, (*life).cancelPurchases})
+	}
+	if k.hasOrders() {
+		all = append(all, lifeOperation{"add lines to orders", 2, (*life).addLines},
+			lifeOperation{"correct lines", 3, (*life).correctLines},
+			lifeOperation{"sell new values", 4, (*life).sellNewValues},
+			lifeOperation{"switch sharing", 2, (*life).switchSharing},
+			lifeOperation{"update a job", 3, (*life).updateJob},
+			lifeOperation{"restore rows", 2, (*life).restoreRows},
+			lifeOperation{"move a node", 1, (*life).moveNode})
+	}
+	return all
+}
+
+func allOperations() []lifeOperation {
+	return slices.Concat(lifeOperations, orderKind{delayed: true, baskets: true}.operations())
+}
+
 func operationNamed(name string) lifeOperation {
-	return lifeOperations[slices.IndexFunc(lifeOperations,
-		func(op lifeOperation) bool { return op.name == name })]
+	all := allOperations()
+	return all[slices.IndexFunc(all, func(op lifeOperation) bool { return op.name == name })]
 }
 
 // pick returns a random one of its arguments, or the zero value if there are none.
@@ -105,18 +131,22 @@ func (l *life) submit(keys string) bool {
 // jobName returns the job name for the current step.
 func (l *life) jobName() string { return fmt.Sprint("j", l.taken[len(l.taken)-1].number) }
 
-// submitAs submits a job with the given keys for the given schema version.
-func (l *life) submitAs(name string, growth int, keys string) bool {
+func (l *life) writeJob(name string, growth int, keys string) {
 	keys = fmt.Sprintf("schema: schema-%d.yaml\n%s", growth, keys)
 	l.tell("   %s", strings.ReplaceAll(keys, "\n", "; "))
 	l.write("job.yaml", "name: %s\nmodel: m\nseed: %d\nstudent_rows: 64\nstudent_epochs: 1\n%s\n", name,
 		l.rng.Uint32(), keys)
+}
+
+// submitAs submits a job with the given keys for the given schema version.
+func (l *life) submitAs(name string, growth int, keys string) bool {
+	l.writeJob(name, growth, keys)
 	if _, ok := l.try("job submit ./job.yaml"); !ok {
 		return false
 	}
-	job := lifeJob{growth: growth, recurs: strings.Contains(keys, "every"),
+	job := lifeJob{growth: growth, keys: keys, recurs: strings.Contains(keys, "every"),
 		masked: strings.Contains(keys, "masked")}
-	if r := l.last(lifeRelease.isPublished); r.Version > 0 && (r.Deleted || l.jobs[r.Job].growth != growth) {
+	if r := l.last(lifeRelease.isPublished); r.Version > 0 && (r.Deleted || !l.hasSchema(r, growth)) {
 		job.replaces = r.digest()
 	}
 	l.jobs[name] = job
@@ -168,7 +198,7 @@ func (l *life) deleteImport() bool {
 	if s.node == nil {
 		l.choir("data delete --config ./%s.yaml --table %s --yes %s", s.name, l.table(), gone.id)
 	} else {
-		_, err := s.node.Store().Delete(gone.id)
+		_, err := l.storeOf(s).Delete(gone.id)
 		l.must(err)
 	}
 	s.imports = slices.Delete(s.imports, i, i+1)
@@ -195,13 +225,18 @@ func (l *life) grow() bool {
 // push pushes the last model of a job, to be evaluated by the nodes or on public rows.
 func (l *life) push() bool {
 	from, flags := l.someJob(), pick(l, "", "", "--canary 50%")
-	if _, ok := l.try("job model %s --to ./model.safetensors --force", from); !ok {
+	if _, ok := l.try("job model %s --to ./model.safetensors --force", from); !ok ||
+		l.jobs[from].otherInputs {
 		return false
 	}
 	job := lifeJob{growth: l.jobs[from].growth}
 	if l.rng.IntN(2) == 0 {
 		var text string
 		job.public, text = l.drawRows(100, job.growth, false)
+		if l.kind.delayed {
+			reportLabels(job.public, newestTime(job.public))
+			job.public = l.withHistory(matureRows(job.public), job.public)
+		}
 		flags += " --validation " + l.write("public.csv", "%s", text)
 	}
 	return l.pushAs(job, "./model.safetensors "+flags)
@@ -304,9 +339,17 @@ func (l *life) decide(decision, job string) bool {
 }
 
 // anotherLike returns a copy of a random row to use as feedback. It includes the customer only for
-// a recommender.
+// a recommender, or if the row is another line of an order.
 func (l *life) anotherLike(s *lifeShop) rawRow {
 	row := *pick(l, s.train...)
+	if l.kind.hasOrders() {
+		if l.kind.baskets {
+			row = l.newOrder(row.customer)
+		}
+		row = *l.lineOf(&row, l.rng.IntN(len(l.values[s.growth])), 1)
+		row.id = 0
+		return row
+	}
 	row.id, row.at = 0, 0
 	if l.kind.label != nil {
 		row.customer = 0
@@ -323,6 +366,9 @@ func (l *life) feedback() bool {
 	row := l.anotherLike(s)
 	if l.kind.label == nil {
 		row.history, row.label = s.nextPurchase(row.customer).history, pick(l, l.values[s.growth]...)
+	}
+	if l.kind.hasOrders() && l.rng.IntN(2) == 0 {
+		l.setValue(&row, l.newValue("f"))
 	}
 	reply, _ := l.ask(s, []*rawRow{&row}, true)
 	refusal := l.post(s, "feedback",

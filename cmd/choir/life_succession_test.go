@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"choir.example/cmd/choir/internal/localnode"
@@ -35,6 +37,47 @@ func (l *life) succeedOldTill() bool {
 	l.must(err)
 	if got := status.Spent.Standing; len(got.Holds) > 0 || !slices.Contains(got.Succeeded, old) {
 		l.failf(ruleWorks, "%s has not succeeded %s: %+v", s.name, old, got)
+	}
+	return true
+}
+
+// restoreRows backs up a shop's table, erases a customer, and replaces the table with the backup.
+func (l *life) restoreRows() bool {
+	s := pick(l, l.shops...)
+	if s.node != nil {
+		l.switchOff(s)
+	}
+	flags := fmt.Sprintf("./rows.backup --config ./%s.yaml --passphrase-file ./pass", s.name)
+	l.choir("data backup %s --table %s --force", flags, l.table())
+	l.eraseAt(s)
+	l.choir("data drop %s --config ./%s.yaml --yes", l.table(), s.name)
+	l.choir("data restore %s", flags)
+	l.switchOn(s)
+	return true
+}
+
+// moveNode moves a shop to a new machine, where it has a new name.
+func (l *life) moveNode() bool {
+	s := pick(l, l.running()...)
+	if s == nil {
+		return false
+	}
+	config, err := os.ReadFile(l.path(s.name + ".yaml"))
+	l.must(err)
+	_, settings, _ := strings.Cut(string(config), "dir: "+s.name+"\n")
+	m, to := &removal{life: l, policy: settings}, s.name+"-"+l.jobName()
+	l.tell("   %s to %s", s.name, to)
+	l.switchOff(s)
+	export, restore := m.moveSteps(to)
+	l.must(m.runKilled(s.name, 0, export))
+	l.must(m.runKilled(to, 0, restore))
+	s.name, s.fingerprint = to, l.choir("node fingerprint --config ./%s.yaml", to)
+	l.switchOn(s)
+	for i := range l.releases {
+		l.releases[i].moved = true
+	}
+	if l.backup != nil { // an older backup does not know the new node
+		l.backUp()
 	}
 	return true
 }

@@ -40,7 +40,7 @@ func (l *life) exportAgain() bool {
 		}
 	}
 	l.tell("   at %s, %d known and %d erased rows", s.name, len(known), len(s.blocked))
-	got := l.importFile(s, l.table(), store.Train, l.export(slices.Concat(known, s.blocked, added)))
+	got := l.importExport(s, store.Train, slices.Concat(known, s.blocked, added))
 	if got.Added != want.Added || got.Replaced != want.Replaced || got.Unchanged != want.Unchanged ||
 		got.Blocked != want.Blocked {
 		l.failf(rulePrinted, "%s imports %+v, want %+v", s.name, got, want)
@@ -56,6 +56,7 @@ func (l *life) postRows() bool {
 		return false
 	}
 	rows, _ := l.drawRows(8, s.growth, false)
+	reportLabels(rows, time.Now().Unix())
 	text := l.export(slices.Concat(s.blocked, rows))
 	for _, want := range []int{len(rows), 0} {
 		var got struct{ Added int }
@@ -158,8 +159,9 @@ func (l *life) owned(s *lifeShop, command string, customer int64) (rows int) {
 }
 
 // eraseCustomer erases a shop's first customer, or its last customer, who may have given feedback.
-func (l *life) eraseCustomer() bool {
-	s := pick(l, l.shops...)
+func (l *life) eraseCustomer() bool { return l.eraseAt(pick(l, l.shops...)) }
+
+func (l *life) eraseAt(s *lifeShop) bool {
 	gone := pick(l, s.train[0], s.train[len(s.train)-1])
 	if gone.customer == 0 {
 		return false
@@ -189,7 +191,10 @@ func (l *life) letRowsExpire() bool {
 	for _, r := range rows {
 		r.at = time.Now().Add(time.Minute - lifeKeep).Unix()
 	}
-	added := l.importFile(s, l.table(), store.Train, l.export(rows)).Added
+	if l.kind.hasOrders() {
+		l.setValue(rows[0], l.newValue("e"))
+	}
+	added := l.importExport(s, store.Train, rows).Added
 	l.tell("   at %s", s.name)
 	s.train = append(s.train, rows...)
 	l.wait()

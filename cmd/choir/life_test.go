@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -28,8 +29,23 @@ import (
 //	life_checks_test.go   the reference model, and the invariants checked after each step
 //	life_rows_test.go     raw rows of each kind of label, and their metrics
 //	life_site_test.go     the daemons and commands
+//
+// Two kinds of label come from exports of orders. These files have their actions and invariants:
+//
+//	life_orders_test.go    groups, inherited columns and the stored rows
+//	life_delay_test.go     the label delay
+//	life_history_test.go   history features, and the limits of private jobs
+//	life_baskets_test.go   the basket recommender
+//	life_proposals_test.go value proposals and job updates
 
-const lifeSteps = 24
+// A life with orders has more steps, because planOrders fixes about half of them.
+const lifeSteps, orderSteps = 24, 30
+
+// lifeEvidence lists the counts that show that one life of each kind has tested every feature of
+// order exports.
+var lifeEvidence = []string{"labels matured", "splits compared", "straddling rows skipped",
+	"histories compared", "purchases compared", "local items offered", "basket models compared",
+	"rare pairs dropped", "values added"}
 
 // lifeOnly lists the steps to replay with full logs, such as "0,4,7". Empty means all steps.
 func lifeOnly() string { return tier.Setting("STEPS") }
@@ -43,15 +59,21 @@ type lifeStep struct {
 
 func TestLife(t *testing.T) {
 	tier.Long.Require(t)
-	lives := tier.Soak.Size(4, 28)
+	lives := tier.Soak.Size(len(labelKinds), 7*len(labelKinds))
 	var mu sync.Mutex // guards counts
 	counts := map[string]int{}
 	t.Cleanup(func() {
 		t.Log(counts)
-		if lives < 40 || t.Failed() {
+		for _, name := range lifeEvidence {
+			if counts[name] == 0 && counts["lives"] == lives && lives >= len(labelKinds) &&
+				lifeOnly() == "" && !t.Failed() {
+				t.Errorf("no %s", name)
+			}
+		}
+		if lives < 60 || t.Failed() {
 			return
 		}
-		for _, op := range lifeOperations {
+		for _, op := range allOperations() {
 			if counts[op.name] == 0 {
 				t.Errorf("%s never succeeded", op.name)
 			}
@@ -69,6 +91,7 @@ func TestLife(t *testing.T) {
 			}
 			l := runLife(t, seed, drawLife(seed))
 			mu.Lock()
+			counts["lives"]++
 			for name, n := range l.counts {
 				counts[name] += n
 			}
@@ -85,7 +108,8 @@ func TestLife(t *testing.T) {
 func drawLife(seed uint64) (steps []lifeStep) {
 	rng := rand.New(rand.NewPCG(seed, math.MaxUint64))
 	var urn []lifeOperation
-	for _, op := range lifeOperations {
+	kind := labelKinds[seed%uint64(len(labelKinds))]
+	for _, op := range slices.Concat(lifeOperations, kind.operations()) {
 		urn = append(urn, slices.Repeat([]lifeOperation{op}, op.weight*(1+2*rng.IntN(2)))...)
 	}
 	// Some changes affect only later steps, so many runs make them early.
@@ -96,7 +120,11 @@ func drawLife(seed uint64) (steps []lifeStep) {
 	if rng.IntN(3) == 0 {
 		early[4+rng.IntN(3)] = "require an officer"
 	}
-	for i := range lifeSteps {
+	length := lifeSteps
+	if kind.hasOrders() {
+		length, early = orderSteps, planOrders(rng, kind)
+	}
+	for i := range length {
 		op := urn[rng.IntN(len(urn))]
 		if name, ok := early[i]; ok {
 			op = operationNamed(name)
@@ -106,6 +134,25 @@ func drawLife(seed uint64) (steps []lifeStep) {
 		}
 	}
 	return steps
+}
+
+// planOrders returns the fixed steps of a life with orders, by number. Its opening uses each
+// feature before masks or an officer can prevent that. The actions that most affect stored rows
+// follow in random places.
+func planOrders(rng *rand.Rand, kind labelKind) map[int]string {
+	opening := []string{"add lines to orders", "recur", "sell new values", "cancel purchases", "wait"}
+	later := []string{"sell new values", "export again", "erase a customer", "let rows expire",
+		"give feedback", "restore rows", "move a node", "update a job", "train with masks", "recall",
+		"correct lines"}
+	if kind.delayed {
+		opening[3] = "import an old export"
+		later = append(later, "declare outcomes complete", "train privately on orders")
+	}
+	plan := maps.Collect(slices.All(opening))
+	for i, step := range rng.Perm(orderSteps - len(opening))[:len(later)] {
+		plan[len(opening)+step] = later[i]
+	}
+	return plan
 }
 
 // lifeFault describes a violated invariant. It is raised as a panic to end the run.

@@ -19,6 +19,8 @@ func (l *life) submitWindowed() bool {
 		return false
 	} else if !l.keyed() {
 		l.failf(rulePrinted, "job %s has a window and no key", name)
+	} else if l.kind.delayed {
+		l.failf(ruleUnit, "job %s has a window, history and inherited values", name)
 	}
 	l.jobs[name] = lifeJob{growth: l.growth(), masked: masks != ""}
 	l.mostlyApprove(name)
