@@ -260,6 +260,27 @@ func TestRecallAndJobs(t *testing.T) {
 	})
 }
 
+// The nodes outside a canary cannot keep a recalled release, and the operator must learn that.
+func TestACanaryAfterARecallRaisesAnAlert(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	recallStory(t, func(l *life) {
+		l.trainJob("first", 1, "")
+		l.expect(l.recalled(1, ""), "serves 0")
+		l.listReleases()
+		l.submitAs("daily", 0, l.kind.good[0]+"\nevery: 24h\ncanary: 50%")
+		l.settle()
+		const problem = "the other nodes have no release"
+		status, _, _ := l.command("status -o json")
+		l.expect(status, problem+", because release 1 was recalled")
+		l.expect(l.states["daily"].Reason, problem)
+		l.refuses("model promote m", problem)
+		l.choir("model promote m --force")
+		l.settle()
+		l.allServe(2)
+	})
+}
+
 // A recall reaches nodes that were off or revoked, even if the root is rotated before they return.
 // After the rotation, a user needs a certificate from the new root to order a recall.
 func TestRecallAndRotation(t *testing.T) {

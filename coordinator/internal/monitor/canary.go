@@ -16,13 +16,17 @@ const canaryDecisionTimeout = 7 * day
 // with the previous release. The comparison needs canary counts (the serving metrics that nodes
 // report) for both releases. The result is "" if nodes can send them.
 func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
+	before, _ := s.Release(r.Model, r.Canary.After)
+	if before.Recalled > 0 {
+		return fmt.Sprintf("the other nodes have no release, because release %d was recalled",
+			before.Version)
+	}
 	if why := WhyNoMetrics(s); why != "" {
 		return "nodes send no canary counts: " + why
 	}
 	if len(nodes) == 0 && s.DeviceCount() > 0 {
 		return "devices send no canary counts"
 	}
-	before, _ := s.Release(r.Model, r.Canary.After)
 	for _, one := range []state.Release{r, before} {
 		if why := whyProtected(s, one); why != "" {
 			return fmt.Sprintf("nodes send no canary counts for release %d: %s", one.Version, why)
