@@ -21,6 +21,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/program"
+	"choir.example/internal/testutil/testmain"
 	"choir.example/internal/testutil/tier"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -32,8 +33,13 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "4"); err != nil {
 		panic(err)
 	}
-	testscript.Main(m, map[string]func(){"choir": cheap, "program": main})
+	testscript.Main(fastTests{m}, map[string]func(){"choir": cheap, "program": main})
 }
+
+// fastTests applies package testmain to the tests, but not to the commands that scripts start.
+type fastTests struct{ m *testing.M }
+
+func (f fastTests) Run() int { return testmain.Run(f.m) }
 
 // cheap runs main with weak scrypt parameters, because the scripts decrypt keys about a hundred
 // times. strength.txtar runs the real main.

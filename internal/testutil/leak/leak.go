@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"testing"
 
+	"choir.example/internal/testutil/testmain"
 	"go.uber.org/goleak"
 )
 
@@ -19,7 +20,7 @@ func Main(m *testing.M, parallel int) {
 	if err := flag.Set("test.parallel", strconv.Itoa(parallel)); err != nil {
 		panic(err)
 	}
-	code := m.Run()
+	code := testmain.Run(m)
 	if err := leakedGoroutines(); err != nil {
 		fmt.Fprintf(os.Stderr,
 			"FAIL: the tests leaked goroutines; the stack traces show which test started them: %v\n",

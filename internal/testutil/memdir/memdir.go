@@ -5,13 +5,15 @@ package memdir
 
 import (
 	"os"
+	"os/exec"
 	"testing"
 
 	"choir.example/internal/platform/diskspace"
 )
 
 const (
-	parent = "/dev/shm"
+	// Parent is the mount point of the in-memory file system.
+	Parent = "/dev/shm"
 	// minFree is the free space required in /dev/shm. A container's default /dev/shm has only 64
 	// MiB, and is therefore not used.
 	minFree = 2 << 30
@@ -21,10 +23,10 @@ const (
 // /dev/shm if that has enough free space, and is an ordinary temporary directory otherwise.
 func New(t testing.TB) string {
 	t.Helper()
-	if _, free, err := diskspace.Of(parent); err != nil || free < minFree {
+	if !hasSpace() {
 		return t.TempDir()
 	}
-	dir, err := os.MkdirTemp(parent, "choir-test-")
+	dir, err := os.MkdirTemp(Parent, "choir-test-")
 	if err != nil {
 		return t.TempDir()
 	}
@@ -34,4 +36,25 @@ func New(t testing.TB) string {
 		}
 	})
 	return dir
+}
+
+// Usable reports whether Parent can replace the temporary directory. Some systems forbid programs
+// there, which tests need.
+func Usable() bool {
+	probe, err := os.CreateTemp(Parent, "choir-test-")
+	if err != nil {
+		return false
+	}
+	defer os.Remove(probe.Name())
+	defer probe.Close()
+	if err := probe.Chmod(0o700); err != nil {
+		return false
+	}
+	_, err = exec.LookPath(probe.Name())
+	return err == nil && hasSpace()
+}
+
+func hasSpace() bool {
+	_, free, err := diskspace.Of(Parent)
+	return err == nil && free >= minFree
 }

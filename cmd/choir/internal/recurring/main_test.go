@@ -1,0 +1,10 @@
+package recurring
+
+import (
+	"os"
+	"testing"
+
+	"choir.example/internal/testutil/testmain"
+)
+
+func TestMain(m *testing.M) { os.Exit(testmain.Run(m)) }
