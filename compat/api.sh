@@ -29,8 +29,9 @@ fi
 "$apidiff" -m -incompatible "$names" "$now" >"$work/changes" 2>"$work/said" || { cat "$work/said" >&2; exit 1; }
 
 # A type that moved to another package and left an alias is the same type. Without the packages' paths, both sides of its
-# line are equal.
-sed -E -e "s#$module/[A-Za-z0-9_/]+\.##g" -e '/: changed from (.*) to \1$/d' "$work/changes" >"$work/gone"
+# line are equal. The root package of the releases had only tests, so no program could import it.
+sed -E -e "s#$module/[A-Za-z0-9_/]+\.##g" -e '/: changed from (.*) to \1$/d' \
+  -e "\#^- package $module: removed\$#d" "$work/changes" >"$work/gone"
 
 if [ -s "$work/gone" ]; then
   cat "$work/gone"
