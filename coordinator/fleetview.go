@@ -201,7 +201,7 @@ func canaryNote(s *state.State, j *state.Job) *reasons.Reason {
 	if !ok || !r.IsCanary() || r.Deleted {
 		return nil
 	}
-	if before, _ := s.Release(r.Model, r.Canary.After); before.Recalled > 0 {
+	if keptRelease(s, r) == 0 {
 		return reasons.Plain(fmt.Sprintf("release %d is a canary: the other nodes have no release "+
 			"until an operator runs choir model promote %s --force", r.Version, r.Model))
 	}

@@ -75,7 +75,8 @@ func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, er
 		TrainWindow: rel.Train.Message(), JudgeWindow: rel.Judge.Message(),
 		Personalise: rel.Personalise, ReplacesPlain: c.replica.State().IsPrivate(rel)}
 	if rel.IsCanary() {
-		out.Canary = &choirv1.Canary{Percent: rel.Canary.Percent, After: rel.Canary.After}
+		out.Canary = &choirv1.Canary{Percent: rel.Canary.Percent,
+			After: keptRelease(c.replica.State(), rel)}
 	}
 	if j := c.replica.State().Jobs[rel.Job]; j != nil {
 		out.PrunePercent = j.MustSpec().PrunePercent

@@ -120,6 +120,16 @@ func (c rolloutsService) Push(stream choirv1.Rollouts_PushServer) error {
 	return stream.SendAndClose(reply)
 }
 
+// keptRelease returns the version that the nodes outside a canary keep. It returns 0 if they have
+// none, because that version was recalled and no later release has replaced it.
+func keptRelease(s *state.State, r state.Release) uint64 {
+	before, _ := s.Release(r.Model, r.Canary.After)
+	if newest, _ := s.Newest(r.Model); before.Recalled > 0 && newest.Canary.After == before.Version {
+		return 0
+	}
+	return r.Canary.After
+}
+
 // evaluateCanary collects the nodes' reports about a canary from all coordinators, adds their
 // totals to rel, and compares the canary with the previous release.
 func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) canary.Verdict {

@@ -70,8 +70,9 @@ type servingRow struct {
 
 func newCanaryComparison(version uint64, c *choirv1.Canary) *canaryComparison {
 	t := &canaryComparison{Canary: c}
-	// There are no results to compare, because a newer release has replaced the canary.
-	if c.Own == nil {
+	// There are no results to compare, because a newer release has replaced the canary or the
+	// previous one was recalled.
+	if c.Own == nil || c.After == 0 {
 		return t
 	}
 	for _, row := range []servingRow{{Version: version, ServingSum: c.Own},

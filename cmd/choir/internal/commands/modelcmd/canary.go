@@ -44,11 +44,21 @@ func newServingView(s *choirv1.ServingSum) *servingView {
 		s.Correct}
 }
 
+// otherNodes describes the nodes outside a canary, given the version that they keep.
+func otherNodes(kept uint64) string {
+	if kept == 0 {
+		return "the others have no release, because theirs was recalled"
+	}
+	return fmt.Sprintf("the others keep release %d", kept)
+}
+
 // print shows the canary's live metrics next to those of the previous release.
 func (c *canaryView) print(t *cli.Terminal, r releaseView) error {
-	fmt.Fprintf(t.Out, "%d %% of the nodes get this release; the others keep release %d\n",
-		c.Percent, c.After)
-	if c.Own == nil {
+	fmt.Fprintf(t.Out, "%d %% of the nodes get this release; %s\n", c.Percent, otherNodes(c.After))
+	if c.After == 0 && c.Own != nil && !r.Deleted {
+		fmt.Fprintf(t.Out, "choir model promote %s --force rolls it out to all nodes\n\n", r.Model)
+	}
+	if c.Own == nil || c.After == 0 {
 		return nil
 	}
 	tab := cli.NewTable("RELEASE", "NODES", "REQUESTS", "FAILED", "P95 LATENCY", "OUTCOMES", "CORRECT")

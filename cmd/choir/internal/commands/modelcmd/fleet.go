@@ -42,9 +42,11 @@ func printFleet(w io.Writer, groups []*choirv1.UptakeGroup) error {
 func warnStillServed(w io.Writer, r *choirv1.Release) {
 	if r.Canary.GetOwn() != nil {
 		fmt.Fprintf(w, "warning: release %d is a running canary; if you delete it, the canary nodes "+
-			"keep serving it, and you can no longer promote it\nhint: run choir model rollback %s --to %d "+
-			"to end the canary\n",
-			r.Version, r.Model, r.Canary.After)
+			"keep serving it, and you can no longer promote it\n", r.Version)
+		if r.Canary.After > 0 {
+			fmt.Fprintf(w, "hint: run choir model rollback %s --to %d to end the canary\n",
+				r.Model, r.Canary.After)
+		}
 		return
 	}
 	nodes := 0

@@ -58,8 +58,11 @@ func (c *promoteCommand) explain(ctx context.Context, f *client.Federation, err 
 	switch {
 	case rpc.Reason(err) == rpc.CanaryWorse, rpc.Reason(err) == rpc.CanaryNoData:
 		r, _ := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: c.Name})
-		hint = fmt.Sprintf("roll back with choir model rollback %s --to %d, or add --force", c.Name,
-			r.GetCanary().GetAfter())
+		hint = "add --force"
+		if kept := r.GetCanary().GetAfter(); kept > 0 {
+			hint = fmt.Sprintf("roll back with choir model rollback %s --to %d, or add --force",
+				c.Name, kept)
+		}
 	case rpc.Reason(err) == rpc.CanaryUnknown:
 		hint = "try again later, or add --force"
 	case status.Code(err) == codes.NotFound, status.Code(err) == codes.FailedPrecondition:

@@ -57,6 +57,6 @@ func rolloutText(r *choirv1.Release) string {
 	if r.Canary == nil {
 		return "rolling out to all nodes"
 	}
-	return fmt.Sprintf("rolling out to %d %% of the nodes; the others keep release %d",
-		r.Canary.Percent, r.Canary.After)
+	return fmt.Sprintf("rolling out to %d %% of the nodes; %s",
+		r.Canary.Percent, otherNodes(r.Canary.After))
 }
