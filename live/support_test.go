@@ -27,7 +27,7 @@ type helpDesk struct {
 }
 
 func TestSupportExample(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	d := startHelpDesk(t)
 

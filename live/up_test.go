@@ -144,7 +144,7 @@ func TestUpGoesOnAfterKills(t *testing.T) {
 // After more than a year, all certificates except the coordinator's have expired, and other
 // programs have taken all the ports.
 func TestUpAfterAYear(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	c := newChain(t)
 	up := c.start(choir)

@@ -86,7 +86,7 @@ func builtinData(t *testing.T) map[string]string {
 // Every built-in experiment runs. Each is shortened to one round of two epochs with two nodes, or
 // with all nodes if it uses a robust rule.
 func TestEveryBuiltinRuns(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	dirs, loader := builtinData(t), &dataset.Loader{}
 	for _, b := range Builtins() {

@@ -68,7 +68,7 @@ func (n nightly) stored() (schema string, rows int) {
 // A shop drafts its schema from one month, and then imports each night for a year without any flag.
 // On twenty days, the first export that it tries contains a mistake.
 func TestAYearOfExports(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	withNightly(t, func(n nightly) {
 		shop, start := newExportingShop(1+testseed.Of(t), nightlyOrders), time.Now().Truncate(aDay)

@@ -104,6 +104,9 @@ func runScripts(t *testing.T, folder string) {
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("USER", "ada")
+			if folder != "limits" {
+				env.Setenv("GOGC", "400") // most commands then end before their first collection
+			}
 			env.Vars = append(env.Vars, inputs...)
 			return os.WriteFile(env.WorkDir+"/pass", []byte("many voices, one song\n"), 0o600)
 		},
@@ -144,12 +147,12 @@ func fill(ts *testscript.TestScript, _ bool, files []string) {
 func until(ts *testscript.TestScript, _ bool, args []string) {
 	want := regexp.MustCompile("(?m)" + args[0])
 	var said string
-	for end := time.Now().Add(tier.Timeout); time.Now().Before(end); {
+	for began := time.Now(); time.Since(began) < tier.Timeout; {
 		start := time.Now()
 		cmd := exec.Command(args[1], args[2:]...)
 		cmd.Dir = ts.MkAbs(".")
 		for _, key := range []string{"HOME", "PATH", "USER", "TMPDIR", "CHOIR_CONTEXT", "CHOIR_NODE",
-			"CHOIR_PASSPHRASE_FILE"} {
+			"CHOIR_PASSPHRASE_FILE", "GOGC"} {
 			if value := ts.Getenv(key); value != "" {
 				cmd.Env = append(cmd.Env, key+"="+value)
 			}
@@ -158,8 +161,9 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 		if said = string(out); want.MatchString(said) {
 			return
 		}
-		// Leave CPU time for the other processes.
-		time.Sleep(min(max(100*time.Millisecond, 4*time.Since(start)), time.Second))
+		// Leave CPU time for the other processes, and poll less often during a long wait.
+		pause := max(100*time.Millisecond, 4*time.Since(start), time.Since(began)/4)
+		time.Sleep(min(pause, time.Second))
 	}
 	ts.Fatalf("%s never printed %q; last it said\n%s", strings.Join(args[1:], " "), args[0], said)
 }

@@ -193,7 +193,7 @@ func TestForgedSuccessionIsFound(t *testing.T) {
 // Flipping any bit of the new records invalidates either the history or the signatures of the log
 // head.
 func TestFlippedBitsOfTheSuccession(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	unwatched(t)
 	f := found(t, 1, "a", "b")

@@ -231,7 +231,7 @@ func TestEveryFlippedBitOfASmallBundleIsFound(t *testing.T) {
 
 // Flipping one bit in any byte of a bundle with a complete history is detected.
 func TestFlippedBitInAnyByteIsFound(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	unwatched(t)
 	const seed = 1

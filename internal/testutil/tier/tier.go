@@ -7,7 +7,7 @@
 //
 // A test belongs to the unit tier unless it requires a suite:
 //
-//	func TestAYear(t *testing.T) {
+//	func TestLife(t *testing.T) {
 //		tier.Long.Require(t)
 //
 // Each stage of .ci/run finds its tests by looking for the suite's name in the test function's own

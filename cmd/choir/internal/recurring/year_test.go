@@ -40,7 +40,7 @@ const yearKeys = "stop_early: {patience: 2}\npersonalise: false"
 // to update the job's schema, and to correct the shop that choir reports. Each expected behaviour
 // has a subtest.
 func TestAYear(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and rounds allocate a lot
 	y := &year{}
 	defer y.checkPromises(t) // also runs if the job fails
