@@ -40,13 +40,21 @@ func (c *JoinCommand) fillTables(ctx context.Context, m *member) error {
 			name = j.Job + "-" + name
 		}
 		path, pending := filepath.Join(m.dir, name), filepath.Join(m.dir, "pending-"+name)
-		if had, _ := os.ReadFile(path); string(had) == j.Schema {
+		had, _ := os.ReadFile(path) // absent at first
+		if string(had) == j.Schema {
 			continue
 		}
 		if err := seal.WriteFile(pending, []byte(j.Schema)); err != nil {
 			return err
 		}
-		if err := setSchema(ctx, m.t, flag, pending, c.dialect(j.Dialect)); err != nil {
+		err := setSchema(ctx, m.t, flag, pending, c.dialect(j.Dialect))
+		if err != nil && had != nil && ctx.Err() == nil {
+			// The node was invited again, and must reconnect even if its owner has changed the table.
+			m.progress.printf("choir: warning: the table keeps its own schema: %s\nhint: choir node "+
+				"status shows whether a job needs a change", format.OneLine(err.Error()))
+			continue
+		}
+		if err != nil {
 			return err
 		}
 		if err := osfile.Rename(pending, path); err != nil {
