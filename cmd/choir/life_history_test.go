@@ -111,12 +111,15 @@ func (l *life) checkHistory(s *lifeShop) {
 // whole customers, and reads no history but theirs, may train.
 func (l *life) submitPrivate() bool {
 	const own, user = "history: {by: [customer]},", ", user: customer"
+	var refusal string
 	submit := func(name, history, inherit, user string) bool {
 		l.write("private.yaml", "%s", strings.NewReplacer(lifeHistory, history,
 			"inherit: true", inherit).Replace(l.schemaText()))
 		l.write("job.yaml", "name: %s\nschema: private.yaml\nrounds: 1\npublish: none\n"+
 			"privacy: {protect: example, epsilon: 2%s}\n", name, user)
-		_, ok := l.try("job submit ./job.yaml")
+		_, messages, ok := l.command("job submit ./job.yaml")
+		l.tell("   choir job submit: %s", messages)
+		refusal = messages
 		if ok {
 			l.jobs[name] = lifeJob{growth: l.growth(), otherInputs: true}
 			l.mostlyApprove(name)
@@ -125,8 +128,10 @@ func (l *life) submitPrivate() bool {
 		return ok
 	}
 	name := l.jobName()
-	if submit(name, lifeHistory, "inherit: true", user) || submit(name, own, "inherit: false", "") {
-		l.failf(ruleUnit, "job %s was accepted", name)
+	for _, c := range [][3]string{{lifeHistory, "inherit: true", user}, {own, "inherit: false", ""}} {
+		if submit(name, c[0], c[1], c[2]) || !strings.Contains(refusal, "history") {
+			l.failf(ruleUnit, "job %s was not refused for its history: %s", name, refusal)
+		}
 	}
 	// Only the nodes know that their rows have inherited values.
 	if submit(name+"-lines", "", "inherit: false", "") {

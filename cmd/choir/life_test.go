@@ -45,7 +45,8 @@ const lifeSteps, orderSteps = 24, 30
 // order exports.
 var lifeEvidence = []string{"labels matured", "splits compared", "straddling rows skipped",
 	"histories compared", "purchases compared", "local items offered", "basket models compared",
-	"rare pairs dropped", "values added"}
+	"rare pairs dropped", "values added", "train privately on orders", "move a node", "update a job",
+	"restore rows"}
 
 // lifeOnly lists the steps to replay with full logs, such as "0,4,7". Empty means all steps.
 func lifeOnly() string { return tier.Setting("STEPS") }
