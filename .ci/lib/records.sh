@@ -3,7 +3,7 @@
 #   NAME          one line: the commit, the duration in seconds, the Unix time, and the digest of
 #                 the inputs. A + after the commit means that there were uncommitted changes.
 #   NAME.skipped  the tests that this pass skipped
-#   NAME.failed   exists if the stage has failed since
+#   NAME.failed   the duration of a failed run since then
 
 # digest_of_inputs covers the files of the checkout, the version of Go, and choir's variables.
 digest_of_inputs() {
@@ -31,7 +31,11 @@ record_pass() {
   echo "$commit $2 $(date +%s) $digest" >"$records/$1" && rm -f "$records/$1.failed"
 }
 
-record_failure() { touch "$records/$1.failed"; }
+# record_failure STAGE SECONDS
+record_failure() { echo "$2" >"$records/$1.failed"; }
+
+# expected_seconds STAGE prints 0 for a stage that has never run.
+expected_seconds() { recorded "$1" seconds || grep -sxE '[0-9]+' "$records/$1.failed" || echo 0; }
 
 # recorded STAGE FIELD fails if the stage has never passed, or if its record is damaged.
 recorded() {

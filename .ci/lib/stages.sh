@@ -22,7 +22,7 @@ run_stages() {
 
 # fits_budget STAGE expects the stage to take as long as when it last passed.
 fits_budget() {
-  [ -z "$budget" ] || [ $((SECONDS + $(recorded "$1" seconds || echo 0))) -lt "$budget" ]
+  [ -z "$budget" ] || [ $((SECONDS + $(expected_seconds "$1"))) -lt "$budget" ]
 }
 
 # run_stage runs $stage in a shell of its own. It fails only if it cannot store the results.
@@ -31,11 +31,19 @@ run_stage() {
   rm -rf "$results" && mkdir "$results" && touch "$results"/{log,skipped} &&
     echo "$stage" >>"$work/stages" || return 1
   (. .ci/stages/*/"$stage") || fail "the stage ended early" /dev/null || return 1
-  cat "$results/skipped" >>"$work/skipped" || return 1
+  cat "$results/skipped" >>"$work/skipped" && record_results $((SECONDS - began))
+}
+
+# record_results SECONDS
+record_results() {
+  local seconds=$1 before
+  # Results from Go's test cache say nothing about the time that the next run needs.
+  before=$(expected_seconds "$stage")
+  if grep -aq '(cached)' "$results/log" && [ "$before" -gt "$seconds" ]; then seconds=$before; fi
   if [ -e "$results/failed" ]; then
-    record_failure "$stage"
+    record_failure "$stage" "$seconds"
   elif ! grep -aq '^0 passed, ' "$results/log"; then # a step that skipped all tests proves nothing
-    cp "$results/skipped" "$records/$stage.skipped" && record_pass "$stage" $((SECONDS - began))
+    cp "$results/skipped" "$records/$stage.skipped" && record_pass "$stage" "$seconds"
   fi
 }
 
@@ -52,13 +60,16 @@ print_failures() {
   for stage in $(failed_stages); do cat "$state/stages/$stage/failed"; done
 }
 
-# summarise ends with the failures, and fails if there are any.
+# summarise ends with the failures, and returns the exit code of the run.
 summarise() {
   local failed
   failed=$(failed_stages | paste -sd ' ' -)
   [ ! -s "$work/skipped" ] || printf '\nskipped:\n%s\n' "$(sort "$work/skipped")"
   [ ! -s "$work/postponed" ] ||
     printf '\npostponed for lack of time:\n%s\n' "$(print_records $(<"$work/postponed"))"
+  [ "$mode" != full ] ||
+    printf '\nrun the studies that your changes can affect:\n%s\n' \
+      "$(print_records $(stages_of studies))"
   printf '\nlogs: %s\n' "$state/stages"
   if [ -n "$failed" ]; then
     printf 'failed after %ds: %s\n' $SECONDS "$failed"
@@ -66,6 +77,7 @@ summarise() {
     return 1
   elif [ -s "$work/postponed" ]; then
     printf 'incomplete after %ds, with no failure; to finish: .ci/run %s\n' $SECONDS "$mode"
+    return 3
   else
     printf 'all passed in %ds\n' $SECONDS
   fi

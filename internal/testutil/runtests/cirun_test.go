@@ -108,10 +108,15 @@ func TestReleaseCheckPostponesStagesThatDoNotFit(t *testing.T) {
 	c.commit()
 	c.run("full --for 1h", 0, "abc")
 	c.commit()
-	c.wantLines(c.run("full --for 55m", 0, "ab"), "c +20m00s .*", "incomplete .*")
+	c.wantLines(c.run("full --for 55m", 3, "ab"), "c +20m00s .*", "incomplete .*")
 	c.commit()
-	c.run("full --for=55m", 0, "ca")
-	c.wantLines(c.run("full --for 08m", 0, ""), "incomplete .*")
+	c.run("full --for=55m", 3, "ca")
+	c.wantLines(c.run("full --for 08m", 3, ""), "incomplete .*")
+
+	c.shell(0, "rm .ci/lib/z.sh")
+	c.setStage("a", "echo ok package \\(cached\\)")
+	c.run("a b", 0, "ab")
+	c.wantLines(c.run("status", 0, ""), "a +20m00s .*current", `b +\dm\d\ds .*current`)
 	for _, args := range []string{"--for", "--for 45", "--for 0m", "--for -1m", "b"} {
 		c.run("full "+args, 2, "")
 	}
