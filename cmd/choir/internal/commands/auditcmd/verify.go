@@ -98,6 +98,10 @@ func (c *verifyCommand) verify(root string) (audit.Report, error) {
 		return audit.Report{}, err
 	}
 	defer file.Close()
+	// Some file systems would report only that seeking is an invalid argument.
+	if info, err := file.Stat(); err == nil && info.IsDir() {
+		return audit.Report{}, fmt.Errorf("%s is a directory", c.Bundle)
+	}
 	return audit.VerifyFile(file, root, clock.Now())
 }
 
