@@ -139,6 +139,9 @@ func TestRenew(t *testing.T) {
 				(err == nil || !strings.Contains(err.Error(), want)) {
 				t.Errorf("after %d days: %v", days, err)
 			}
+			if err != nil && !strings.Contains(err.Error(), "the certificate of node a expired") {
+				t.Errorf("compat/lapsed.sh would not recognise %q", err)
+			}
 		}
 		if _, err := f.operators().RevokeNode(f.ctx(),
 			&choirv1.RevokeNodeRequest{Name: "a"}); err != nil {
