@@ -50,8 +50,9 @@ func (c *JoinCommand) fillTables(ctx context.Context, m *member) error {
 		err := setSchema(ctx, m.t, flag, pending, c.dialect(j.Dialect))
 		if err != nil && had != nil && ctx.Err() == nil {
 			// The node was invited again, and must reconnect even if its owner has changed the table.
-			m.progress.printf("choir: warning: the table keeps its own schema: %s\nhint: choir node "+
-				"status shows whether a job needs a change", format.OneLine(err.Error()))
+			m.progress.printf("choir: warning: the table keeps its own schema, because that of job %s "+
+				"cannot replace it\nhint: if the job needs a change, merge it with choir data schema "+
+				"--accept --config %s", j.Job, cli.ShellQuote(m.configPath()))
 			continue
 		}
 		if err != nil {
