@@ -13,7 +13,7 @@ run_stages() {
       printf 'ok   earlier          %s\n' "$stage"
       cat "$records/$stage.skipped" >>"$work/skipped" 2>/dev/null || true
     elif fits_budget "$stage"; then
-      run_stage || exit 1
+      run_stage
     else
       echo "$stage" >>"$work/postponed" || exit 1
     fi
@@ -25,13 +25,21 @@ fits_budget() {
   [ -z "$budget" ] || [ $((SECONDS + $(expected_seconds "$1"))) -lt "$budget" ]
 }
 
-# run_stage runs $stage in a shell of its own. It fails only if it cannot store the results.
+# run_stage runs $stage in a shell of its own. It exits if it cannot store the results.
 run_stage() {
   local results=$state/stages/$stage began=$SECONDS
   rm -rf "$results" && mkdir "$results" && touch "$results"/{log,skipped} &&
-    echo "$stage" >>"$work/stages" || return 1
-  (. .ci/stages/*/"$stage") || fail "the stage ended early" /dev/null || return 1
-  cat "$results/skipped" >>"$work/skipped" && record_results $((SECONDS - began))
+    echo "$stage" >>"$work/stages" || exit 1
+  (source_stage)
+  [ $? = 0 ] || fail "the stage ended early" /dev/null || exit 1
+  cat "$results/skipped" >>"$work/skipped" && record_results $((SECONDS - began)) || exit 1
+}
+
+# source_stage ends its shell at an unknown command, so that a mistyped step cannot pass. Bash
+# ignores the trap if any caller is part of a condition.
+source_stage() {
+  trap '[ $? != 127 ] || exit 1' ERR
+  . .ci/stages/*/"$stage"
 }
 
 # record_results SECONDS
@@ -77,6 +85,9 @@ summarise() {
     return 1
   elif [ -s "$work/postponed" ]; then
     printf 'incomplete after %ds, with no failure; to finish: .ci/run %s\n' $SECONDS "$mode"
+    return 3
+  elif [[ $mode = full || $mode = studies ]] && [ "$(digest_of_inputs)" != "$inputs" ]; then
+    printf 'incomplete after %ds, because files changed during the run\n' $SECONDS
     return 3
   else
     printf 'all passed in %ds\n' $SECONDS

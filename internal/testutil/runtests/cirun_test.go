@@ -136,10 +136,14 @@ func TestReleaseCheckTrustsOnlyCompletePasses(t *testing.T) {
 	c.run("d", 1, "d")
 	c.wantLines(c.run("status", 0, ""), "d .* "+commit+" +failed")
 	c.setStage("d", "touch edited")
-	c.run("studies", 0, "d")
+	c.run("studies", 3, "d")
 	c.shell(0, "rm edited")
+	c.setStage("d", "true")
 	c.wantLines(c.run("status", 0, ""), "d .* "+commit+`\+ +stale.*`)
 
 	c.shell(0, `echo damaged >"$CHOIR_CACHE/records/d"`)
 	c.run("studies --for 1h", 0, "d")
+
+	c.shell(0, `echo 'stepp typo true; step work true' >.ci/stages/studies/d`)
+	c.run("studies", 1, "")
 }
