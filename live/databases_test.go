@@ -22,7 +22,7 @@ import (
 
 // The recipes of docs/how-to/databases.md work with the real databases.
 func TestDatabaseRecipes(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Guides.Require(t)
 	for name, open := range map[string]func(*testing.T, *site) database{
 		"PostgreSQL": startPostgres, "SQLite": openSQLite,
 	} {

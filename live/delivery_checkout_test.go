@@ -106,7 +106,7 @@ func (p *shopProgram) expect(args string, wantCode int, pattern string) {
 }
 
 func TestDeliveryExample(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Guides.Require(t)
 	t.Parallel()
 	p := startShopProgram(t, "delivery", "Plan a route",
 		"rounds: 3\nstudent_rows: 200\ngate_int8: 1\ngate_pruned: 1\ngate_student: 1\n")
@@ -146,7 +146,7 @@ func TestDeliveryExample(t *testing.T) {
 }
 
 func TestCheckoutExample(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Guides.Require(t)
 	t.Parallel()
 	p := startShopProgram(t, "checkout", "Run it", "rounds: 20\n")
 	// stores checks the outcomes of a customer's rows on the node.

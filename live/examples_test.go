@@ -19,7 +19,7 @@ var request = regexp.MustCompile("(?ms)^(choir predict [^\n]*|curl .*?)\n```$")
 // Each shop example trains on its sample in a federation of real processes, and serves the
 // prediction requests on its page. The job has only one round, so its quality gates are disabled.
 func TestShopExamples(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Guides.Require(t)
 	for name, answer := range map[string]string{"purchase": "probability", "questions": "label",
 		"risk": "alert", "delivery": `"window","datatype":"FP64","shape":[2,2]`,
 		"recommend": "22699"} {

@@ -75,7 +75,7 @@ func repeatFor(block string, names ...string) (all string) {
 
 // Three parties that pin each other get a masked model and a verdict. No export leaves its machine.
 func TestPartiesGuide(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Guides.Require(t)
 	const before = `sent='north.yaml south.yaml west.yaml *.invite *.pin'
 for party in north south west; do on $party; mv "$site/$party.csv" orders.csv; done`
 	const after = `grep -q 'confidence interval' compare-west-returns.html
@@ -94,7 +94,7 @@ await 'returns .*AUC' choir status --check`
 
 // After the laptop is gone, a node can restart, and all four shops train with all their rows.
 func TestGrowGuide(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Guides.Require(t)
 	const before = `sent='*.invite *.move *.token office-context'
 (umask 077; echo 'a long enough secret' > secret)
 on east; cp "$site/orders/day2/west.csv" east.csv

@@ -14,7 +14,7 @@ import (
 
 // The commands in docs/how-to/audit.md work, and their output matches the page.
 func TestOfficersYear(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Guides.Require(t)
 	s := newSite(t)
 	said := s.follow(t, "how-to/audit")
 	report, err := os.ReadFile(s.path("year.html"))

@@ -63,7 +63,7 @@ func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
 
 // The commands of docs/how-to/three-coordinators.md work as described.
 func TestThreeCoordinators(t *testing.T) {
-	tier.Programs.Require(t)
+	tier.Guides.Require(t)
 	s := newSite(t)
 	said := s.follow(t, "how-to/three-coordinators")
 	for _, want := range []string{`"model_name":"purchase"`, "coordinators signed the log head",

@@ -27,7 +27,7 @@ type helpDesk struct {
 }
 
 func TestSupportExample(t *testing.T) {
-	tier.Soak.Require(t)
+	tier.Guides.Require(t)
 	t.Parallel()
 	d := startHelpDesk(t)
 

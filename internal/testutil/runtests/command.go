@@ -39,7 +39,7 @@ func plan(selection string, args []string) ([]*command, error) {
 			all.flags = append(all.flags, arg)
 		}
 	}
-	for _, whole := range []tier.Tier{tier.Unit, tier.CI} {
+	for _, whole := range []tier.Tier{tier.Unit, tier.UnitAndLong, tier.CI} {
 		if selection == whole.String() {
 			all.tier = whole
 			return []*command{&all}, nil

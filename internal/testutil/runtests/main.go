@@ -2,11 +2,11 @@
 // directory of a module:
 //
 //	runtests [-p N] [-log FILE] SUITE [GO TEST FLAG...] [./PACKAGE...]
-//	runtests [-log FILE] unit|ci [GO TEST ARGUMENT...]
+//	runtests [-log FILE] unit|unit+long|ci [GO TEST ARGUMENT...]
 //	runtests list
 //
 // The report lists skipped tests with their reasons, followed by each failing test's name, output
-// and rerun command. "unit" and "ci" run go test once with that tier. "list" prints the tests that
+// and rerun command. The name of a tier runs go test once with it. "list" prints the tests that
 // belong to a suite. Package tier describes the tiers and suites.
 package main
 

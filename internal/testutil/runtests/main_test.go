@@ -61,6 +61,8 @@ func TestReportEndsWithACommandThatRepeatsTheFailure(t *testing.T) {
 	report := wantFailure(t, "long", "1 passed, 2 failed, 1 skipped", "SKIP m/a TestRoot: ",
 		"needs root", "suites from two tiers", "--- FAIL: m/a TestWrong/it's_(1)", "size 7")
 
+	wantFailure(t, "unit+long", "1 passed, 2 failed, 1 skipped", "another tier", "size 7")
+
 	t.Setenv("CHOIR_TEST_SIZE", "")
 	out, err := exec.Command("sh", "-c", strings.TrimPrefix(lastLine(report), "repeat: ")).Output()
 	if err == nil || !regexp.MustCompile(`(?s)^--- FAIL: TestWrong.*size 7`).Match(out) {

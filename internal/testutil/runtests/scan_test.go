@@ -40,7 +40,8 @@ func TestEveryTestBelongsToATier(t *testing.T) {
 		}
 	}
 	for _, s := range tier.Suites() {
-		call := regexp.MustCompile(`(?m)^[^#\n]*\brun(tests|_suite|_alone) ` + string(s) + `\b`)
+		call := regexp.MustCompile(`(?m)^[^#\n]*\brun(tests|_suite|_alone) (unit\+)?` +
+			string(s) + `\b`)
 		if !call.MatchString(stages[s.Tier()]) {
 			t.Errorf("no stage of the tier %s runs the suite %s", s.Tier(), s)
 		}

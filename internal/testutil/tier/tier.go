@@ -35,11 +35,13 @@ type Tier int
 // The tiers, from lowest to highest.
 const (
 	Unit Tier = iota
+	// UnitAndLong is the part of the CI tier that needs only Go.
+	UnitAndLong
 	CI
 	Full
 )
 
-var names = []string{Unit: "unit", CI: "ci", Full: "full"}
+var names = []string{Unit: "unit", UnitAndLong: "unit+long", CI: "ci", Full: "full"}
 
 func (t Tier) String() string { return names[t] }
 
@@ -71,6 +73,7 @@ const (
 // Suites in the Full tier.
 const (
 	Soak            Suite = "soak"            // waits in real time, or tries many more cases
+	Guides          Suite = "guides"          // follows a how-to guide or an example
 	Limits          Suite = "limits"          // asserts time or memory limits; needs an idle machine
 	Scale           Suite = "scale"           // large files, models and fleets
 	Network         Suite = "network"         // tests slow or broken connections in real time
@@ -90,8 +93,8 @@ const (
 
 var (
 	ciSuites   = []Suite{Long, Programs, Python, Flower, MLflow, Upgrade}
-	fullSuites = []Suite{Soak, Limits, Scale, Network, Idle, Quality, Datasets, Disks, Deploy,
-		Processors, Library, Packages, Microcontroller, Web, Encoders, Graphs}
+	fullSuites = []Suite{Soak, Guides, Limits, Scale, Network, Idle, Quality, Datasets, Disks,
+		Deploy, Processors, Library, Packages, Microcontroller, Web, Encoders, Graphs}
 )
 
 // Suites returns all suites.
@@ -109,7 +112,9 @@ func (s Suite) Tier() Tier {
 }
 
 // Enabled reports whether the selected tier includes the suite.
-func (s Suite) Enabled() bool { return s.Tier() <= current() }
+func (s Suite) Enabled() bool {
+	return s.Tier() <= current() || s == Long && current() == UnitAndLong
+}
 
 // SkipPrefix is the start of the skip message of a test that belongs to a higher tier.
 const SkipPrefix = "runs with CHOIR_TIER="
