@@ -169,7 +169,8 @@ func (f *servingFleet) ask(t *testing.T, name string, n, right int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range 2 * n {
+	// The outcomes come last, so a report that has all outcomes also has all requests.
+	for i := 2*n - 1; i >= 0; i-- {
 		x := float64(i) / float64(2*n)
 		body := fmt.Sprintf(`{"inputs": [{"name": "x", "datatype": "FP64", "shape": [1], "data": [%g]},
 			{"name": "z", "datatype": "FP64", "shape": [1], "data": [%g]}]}`, x, 1-x)
