@@ -243,3 +243,32 @@ const (
 	// SampledEnvelopes lets a node identify a resumable upload without hashing all of it.
 	SampledEnvelopes Feature = V5
 )
+
+// Features of version 6.
+const (
+	// Models and training
+	//
+	// TailThresholds gives boosted trees extra thresholds in both tails of a numeric input.
+	TailThresholds Feature = V6
+	// BoundedCounts bounds the basket counts of each device, and ages them by the task's date.
+	BoundedCounts Feature = V6
+	// AnonymousBaskets lets a schema of baskets have a group column and no owner column.
+	AnonymousBaskets Feature = V6
+	// UnlistedLabels lets a table store rows whose item or class the job's schema does not list.
+	UnlistedLabels Feature = V6
+
+	// Privacy
+	//
+	// DeviceOrders adds erasure orders that destroy all rows of one device.
+	DeviceOrders Feature = V6
+	// MoveReceipts keeps a moved node outstanding for its successor's erasure orders until it has
+	// signed the destruction of its rows.
+	MoveReceipts Feature = V6
+	// UnverifiedErasures lets an officer close an erasure order for a node that cannot confirm it.
+	UnverifiedErasures Feature = V6
+	// SkippedTables makes erasure confirmations name the tables that describe no customers.
+	SkippedTables Feature = V6
+	// DeviceCaps makes devices enforce the officer's cap on their own ledgers. Under a cap, a new job
+	// that trusts the coordinators needs approval.
+	DeviceCaps Feature = V6
+)

@@ -20,11 +20,12 @@ const (
 	V3 = 3 // commit 60732f94
 	V4 = 4 // commit 4fc93bbf
 	V5 = 5 // commit 08cc06ab6
+	V6 = 6 // not released yet
 
 	// Oldest is the version that every build of choir supports.
 	Oldest = V1
 	// Current is the newest version that this build supports.
-	Current = V5
+	Current = V6
 )
 
 // Of interprets the version field of a message or a record, in which 0 means Oldest.
