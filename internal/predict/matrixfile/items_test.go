@@ -12,7 +12,7 @@ import (
 )
 
 func oneRowOfNumPy(values ...float32) string {
-	header := fmt.Sprintf("{'descr': '<f4', 'fortran_order': False, 'shape': (1, %d), }", len(values))
+	header := fmt.Sprintf("{'shape': (1, %d), 'fortran_order': False, 'descr': '<f4'}", len(values))
 	file := binary.LittleEndian.AppendUint16([]byte(numPyMagic+"\x01\x00"), uint16(len(header)))
 	file, _ = binary.Append(append(file, header...), binary.LittleEndian, values)
 	return string(file)

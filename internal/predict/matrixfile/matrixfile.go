@@ -11,11 +11,11 @@ import (
 	"io"
 	"math"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"choir.example/internal/encoding/npy"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 )
@@ -173,11 +173,6 @@ func parseNumbers(fields []string) (row []float32, bad []string) {
 	return row, bad
 }
 
-// numPyHeader matches the header that numpy.save writes for an array with one or two dimensions
-// (see numpy.lib.format).
-var numPyHeader = regexp.MustCompile(`^\{'descr': '([^']{1,20})', 'fortran_order': (True|False), ` +
-	`'shape': \((\d{1,9}),(?: ([1-9]\d{0,8}))?\),? ?\}`)
-
 // numPyTypes maps each supported dtype to a function that decodes one value. The last character of
 // a dtype is its size in bytes.
 var numPyTypes = map[string]func([]byte) float32{
@@ -200,17 +195,19 @@ func parseNumPy(file []byte) (*Matrix, error) {
 	if length > int64(len(rest)) {
 		return nil, io.ErrUnexpectedEOF
 	}
-	h, values := numPyHeader.FindStringSubmatch(string(rest[:length])), rest[length:]
-	if h == nil {
+	h, ok := npy.ParseHeader(string(rest[:length]))
+	if len(h.Shape) == 1 {
+		h.Shape = append(h.Shape, 1)
+	}
+	if !ok || len(h.Shape) != 2 || h.Shape[1] == 0 {
 		return nil, errors.New("the file is not a numeric array with one or two dimensions")
 	}
-	read, size := numPyTypes[h[1]], int(h[1][len(h[1])-1]-'0')
+	read := numPyTypes[h.Type]
 	if read == nil {
-		return nil, fmt.Errorf("the values have type %q; expected float32, float64 or int64", h[1])
+		return nil, fmt.Errorf("the values have type %.20q; expected float32, float64 or int64", h.Type)
 	}
-	n, _ := strconv.Atoi(h[3])
-	width, _ := strconv.Atoi(h[4])
-	if width = max(width, 1); int64(n)*int64(width)*int64(size) != int64(len(values)) {
+	n, width, size, values := h.Shape[0], h.Shape[1], int(h.Type[2]-'0'), rest[length:]
+	if float64(n)*float64(width)*float64(size) != float64(len(values)) { // a float cannot wrap around
 		return nil, fmt.Errorf("the file has %d bytes of data, which does not match its declared shape "+
 			"%d × %d", len(values), n,
 			width)
@@ -218,7 +215,7 @@ func parseNumPy(file []byte) (*Matrix, error) {
 	all := make([]float32, n*width)
 	for i := range all {
 		at := i
-		if h[2] == "True" { // column-major order
+		if h.Fortran {
 			at = i%width*n + i/width
 		}
 		all[i] = read(values[at*size:])

@@ -13,6 +13,7 @@ import (
 
 	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/encoding/float16"
+	"choir.example/internal/encoding/npy"
 )
 
 // array is the content of a .npy file; see numpy.lib.format.
@@ -25,12 +26,7 @@ type array struct {
 	data    []byte
 }
 
-var (
-	npyHeader = regexp.MustCompile(`^\{'descr': *(.+), *'fortran_order': *(True|False), *` +
-		`'shape': *\(([\dL, ]{0,200})\)`)
-	npyType = regexp.MustCompile(`^'[<>|](b1|[iu][1248]|f[248]|[US][1-9]\d{0,3})'$`)
-	digits  = regexp.MustCompile(`\d+`)
-)
+var npyType = regexp.MustCompile(`^[<>|](b1|[iu][1248]|f[248]|[US][1-9]\d{0,3})$`)
 
 // readArray reads a .npy file of the given size. It allocates the data only if the header agrees
 // with that size.
@@ -69,36 +65,35 @@ func readArray(r io.Reader, size int64) (*array, error) {
 
 // parseHeader returns an array without data. The header must describe exactly dataBytes bytes.
 func parseHeader(header string, dataBytes int64) (*array, error) {
-	h := npyHeader.FindStringSubmatch(header)
+	h, ok := npy.ParseHeader(header)
 	switch {
-	case h == nil:
+	case !ok:
 		return nil, grid.ErrDamaged
-	case strings.HasPrefix(h[1], "'|O"):
+	case strings.HasPrefix(h.Type, "|O"):
 		return nil, errors.New("an object array is a pickle, which choir never reads; save it with " +
 			`.astype("float32") or .astype(str)`)
-	case !npyType.MatchString(h[1]):
+	case !npyType.MatchString(h.Type):
 		return nil, fmt.Errorf("the dtype is %.40q; expected integers, floats, booleans or strings",
-			strings.Trim(h[1], "'"))
+			h.Type)
 	}
-	a := &array{kind: h[1][2], order: binary.LittleEndian}
-	if h[1][1] == '>' {
+	a := &array{kind: h.Type[1], order: binary.LittleEndian, shape: h.Shape}
+	if h.Type[0] == '>' {
 		a.order = binary.BigEndian
 	}
-	a.size, _ = strconv.Atoi(digits.FindString(h[1]))
+	a.size, _ = strconv.Atoi(h.Type[2:])
 	if a.kind == 'U' {
 		a.size *= 4
 	}
 	bytes := float64(a.size) // a float cannot wrap around
-	for _, text := range digits.FindAllString(h[3], -1) {
-		side, _ := strconv.Atoi(text) // the largest int if it is out of range
-		a.shape, bytes = append(a.shape, side), bytes*float64(side)
+	for _, side := range a.shape {
+		bytes *= float64(side)
 	}
 	if bytes != float64(dataBytes) {
 		return nil, fmt.Errorf("%d bytes do not match the shape %v: %w", dataBytes, a.shape,
 			grid.ErrDamaged)
 	}
 	axes := slices.Backward(a.shape)
-	if h[2] == "True" {
+	if h.Fortran {
 		axes = slices.All(a.shape)
 	}
 	a.strides = make([]int, len(a.shape))
