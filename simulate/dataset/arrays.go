@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math/bits"
 	"runtime"
 	"slices"
 
@@ -267,8 +268,10 @@ func (a *arrayLoader) setInputs(d *Dataset) error {
 		return err
 	}
 	switch {
+	case a.first.Encoded:
+		a.scaleImages(all, x, n)
 	// Bytes that are all 0 or 1 are binary features, not dark pixels.
-	case a.first.Encoded, a.first.Bytes && !within(x, 0, 1):
+	case a.first.Bytes && !within(x, 0, 1):
 		for i := range x {
 			x[i] *= 1. / 255
 		}
@@ -279,6 +282,31 @@ func (a *arrayLoader) setInputs(d *Dataset) error {
 	d.Test = d.Train
 	d.Train.X, d.Test.X = slices.Clip(x[:len(a.train)*n]), x[len(a.train)*n:]
 	return nil
+}
+
+// scaleImages scales decoded image files of n values each to [0, 1]. Cameras and scanners often use
+// only 10 or 12 of a PNG's 16 bits, so all such images share the smallest depth that holds them.
+func (a *arrayLoader) scaleImages(all []example, x []float32, n int) {
+	depth := 0
+	for i, e := range all {
+		if e.Has16Bits(e.index) {
+			depth = max(depth, 8, bits.Len16(uint16(slices.Max(x[i*n:][:n]))))
+		}
+	}
+	white := 1<<depth - 1
+	if depth > 0 && depth < 16 {
+		a.warn(fmt.Sprintf("the 16-bit images use only %d bits, so their pixels are divided by %d",
+			depth, white))
+	}
+	for i, e := range all {
+		factor := float32(1. / 255)
+		if e.Has16Bits(e.index) {
+			factor = 1 / float32(white)
+		}
+		for k := range n {
+			x[i*n+k] *= factor
+		}
+	}
 }
 
 func within(x []float32, low, high float32) bool {

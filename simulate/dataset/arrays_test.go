@@ -244,9 +244,29 @@ func TestOneTablePerClient(t *testing.T) {
 	}
 }
 
+// Neighbouring pixels differ by 11 in one file, and by 700 in the other. The latter's first image
+// has 8 bits.
+func TestSixteenBitImagesKeepAllBits(t *testing.T) {
+	t.Chdir(fixture.Unzip(t, arrayFiles))
+	for path, steps := range map[string][2]float64{
+		"ten-bits.parquet": {11. / 1023, 11. / 1023}, "two-depths.parquet": {1. / 255, 700. / 65535},
+	} {
+		d, warnings := loadWithWarnings(t, DataSettings{Path: path, Test: path}, 1)
+		for k, v := range d.Train.X {
+			image := k / 60
+			if want := float64(image+k%60) * steps[min(image, 1)]; math.Abs(float64(v)-want) > 1e-6 {
+				t.Fatalf("%s: value %d is %v, want %v", path, k, v, want)
+			}
+		}
+		if strings.Contains(warnings, "only 10 bits") != (path == "ten-bits.parquet") {
+			t.Errorf("%s: warnings %q", path, warnings)
+		}
+	}
+}
+
 // forgedNPZ returns an archive whose array x claims a shape and a size in bytes, but has no data.
 func forgedNPZ(shape string, size uint64) []byte {
-	header := "{'descr': '|u1', 'fortran_order': False, 'shape': (" + shape + "), }"
+	header := "{'fortran_order': False, 'descr': '|u1', 'shape': (" + shape + "), }"
 	npy := append([]byte{0x93, 'N', 'U', 'M', 'P', 'Y', 1, 0, byte(len(header)), 0}, header...)
 	var file bytes.Buffer
 	archive := zip.NewWriter(&file)

@@ -53,6 +53,16 @@ func lineReader(m image.Image) func(y int, rgb []byte) {
 	}
 }
 
+// lineReader16 is like lineReader for an image with 16-bit samples.
+func lineReader16(m image.Image) func(y int, rgb []uint16) {
+	return func(y int, rgb []uint16) {
+		for x := range len(rgb) / 3 {
+			c := color.NRGBA64Model.Convert(m.At(x, y)).(color.NRGBA64)
+			rgb[3*x], rgb[3*x+1], rgb[3*x+2] = c.R, c.G, c.B
+		}
+	}
+}
+
 // samples returns a function that copies one line of raw pixel data to rgb. `line`, `pixel` and
 // `channel` are strides: the distances in bytes from one line, pixel or channel to the next.
 func samples(pix []byte, line, pixel, channel int) func(y int, rgb []byte) {
@@ -65,9 +75,9 @@ func samples(pix []byte, line, pixel, channel int) func(y int, rgb []byte) {
 }
 
 // toGrey puts the luma of each pixel (ITU-R BT.601) into the first third of rgb.
-func toGrey(rgb []byte) {
+func toGrey[T sample](rgb []T) {
 	for x := range len(rgb) / 3 {
-		r, g, b := int(rgb[3*x]), int(rgb[3*x+1]), int(rgb[3*x+2])
-		rgb[x] = byte((19595*r + 38470*g + 7471*b + 1<<15) >> 16)
+		r, g, b := uint32(rgb[3*x]), uint32(rgb[3*x+1]), uint32(rgb[3*x+2])
+		rgb[x] = T((19595*r + 38470*g + 7471*b + 1<<15) >> 16)
 	}
 }

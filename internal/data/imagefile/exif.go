@@ -67,14 +67,14 @@ const firstTransposed = 5
 
 // upright rotates and mirrors an image's pixels as its EXIF orientation specifies. The given size
 // is that of the result, after any rotation.
-func upright(stored []byte, to Size, orientation int) []byte {
+func upright[T sample](stored []T, to Size, orientation int) []T {
 	if orientation <= 1 {
 		return stored
 	}
 	c := to.Channels
 	// `first` is the input offset of the pixel that becomes the output's top left corner. `right`
 	// and `down` are the input strides for moving one pixel right or down in the output. All three
-	// are in bytes.
+	// are in samples.
 	right, down, first := c, to.Width*c, 0
 	if orientation >= firstTransposed {
 		right, down = to.Height*c, c
@@ -85,7 +85,7 @@ func upright(stored []byte, to Size, orientation int) []byte {
 	if o := orientation; o == 3 || o == 4 || o == 7 || o == 8 {
 		first, down = first+(to.Height-1)*down, -down
 	}
-	out := make([]byte, 0, len(stored))
+	out := make([]T, 0, len(stored))
 	for y := range to.Height {
 		for x := range to.Width {
 			out = append(out, stored[first+y*down+x*right:][:c]...)

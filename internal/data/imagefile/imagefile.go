@@ -3,9 +3,9 @@
 //
 //	ImageOps.exif_transpose(image).convert("RGB").resize((width, height), Image.BILINEAR)
 //
-// Images are stretched, never cropped. Alpha channels and colour profiles are ignored, and 16-bit
-// samples are truncated to their upper 8 bits. Files may be untrusted, so Open reads only the
-// header. Callers can then check the memory needed with File.Fits before they call File.Decode.
+// Images are stretched, never cropped. Alpha channels and colour profiles are ignored. Files may be
+// untrusted, so Open reads only the header. Callers can then check the memory needed with File.Fits
+// before they call File.Decode.
 package imagefile
 
 import (
@@ -102,6 +102,12 @@ func (f *File) Size() Size {
 	return size
 }
 
+// Has16Bits reports whether the file is a PNG with 16 bits per sample.
+func (f *File) Has16Bits() bool {
+	m := f.config.ColorModel
+	return m == color.Gray16Model || m == color.RGBA64Model || m == color.NRGBA64Model
+}
+
 func has(file []byte, at int, text string) bool {
 	return len(file) >= at+len(text) && string(file[at:at+len(text)]) == text
 }
@@ -170,7 +176,7 @@ func (f *File) pixelBytes() int64 {
 	switch m := f.config.ColorModel; {
 	case !f.jpeg:
 		samples = 4
-		if m == color.Gray16Model || m == color.RGBA64Model || m == color.NRGBA64Model {
+		if f.Has16Bits() {
 			samples = 8
 		}
 		if f.passes {
@@ -190,8 +196,13 @@ func (f *File) pixelBytes() int64 {
 }
 
 // Decode decodes the image and resizes it to the given size. It returns the pixels in row-major
-// order, with interleaved channels.
-func (f *File) Decode(to Size) ([]byte, error) {
+// order, with interleaved channels. Of a 16-bit sample, it keeps the upper 8 bits.
+func (f *File) Decode(to Size) ([]byte, error) { return decodeWith(f, lineReader, to) }
+
+// Decode16 is like Decode, but keeps all bits of a file for which Has16Bits is true.
+func (f *File) Decode16(to Size) ([]uint16, error) { return decodeWith(f, lineReader16, to) }
+
+func decodeWith[T sample](f *File, lines func(image.Image) func(int, []T), to Size) ([]T, error) {
 	if to.Channels != 1 && to.Channels != 3 {
 		return nil, fmt.Errorf("PNG and JPEG images can be decoded to 1 or 3 channels, not %d",
 			to.Channels)
@@ -204,7 +215,7 @@ func (f *File) Decode(to Size) ([]byte, error) {
 	if f.orientation >= firstTransposed {
 		stored.Height, stored.Width = to.Width, to.Height
 	}
-	return upright(resize(m, stored), to, f.orientation), nil
+	return upright(resize(m, lines(m), stored), to, f.orientation), nil
 }
 
 func (f *File) decode() (image.Image, error) {

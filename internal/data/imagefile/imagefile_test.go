@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -96,6 +97,11 @@ func TestSixteenBitsOfColour(t *testing.T) {
 		_ = png.Encode(&file, m)
 		if got, err := decode(file.Bytes(), Size{1, 1, 3}); string(got) != "\x10\x20\xf0" {
 			t.Errorf("alpha %d: %x, %v", alpha, got, err)
+		}
+		f, _ := Open(file.Bytes())
+		want := slices.Repeat([]uint16{0x10ff, 0x2000, 0xf080}, 4)
+		if got, err := f.Decode16(Size{2, 2, 3}); !f.Has16Bits() || !slices.Equal(got, want) {
+			t.Errorf("alpha %d, with all bits: %x, %v", alpha, got, err)
 		}
 	}
 }

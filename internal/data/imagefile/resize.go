@@ -5,25 +5,28 @@ import (
 	"math"
 )
 
+// sample is the value of one channel of a pixel.
+type sample interface{ byte | uint16 }
+
 // resize scales an image with a triangle (bilinear) filter. When downscaling, the filter is widened
 // so that every source pixel contributes. It scales horizontally and then vertically. The sums use
-// integer arithmetic, so the result is identical on all processors.
-func resize(m image.Image, to Size) []byte {
+// integer arithmetic, so the result is identical on all processors. It calls read for each line.
+func resize[T sample](m image.Image, read func(y int, rgb []T), to Size) []T {
 	w, h, c := m.Bounds().Dx(), m.Bounds().Dy(), to.Channels
-	across, read, line := filters(w, to.Width), lineReader(m), make([]byte, 3*w)
-	narrow := make([]byte, 0, h*to.Width*c)
+	across, line := filters(w, to.Width), make([]T, 3*w)
+	narrow := make([]T, 0, h*to.Width*c)
 	for y := range h {
 		read(y, line)
 		if c == 1 {
 			toGrey(line)
 		}
 		for _, f := range across {
-			narrow = f.apply(narrow, line, c)
+			narrow = apply(f, narrow, line, c)
 		}
 	}
-	out := make([]byte, 0, to.Height*to.Width*c)
+	out := make([]T, 0, to.Height*to.Width*c)
 	for _, f := range filters(h, to.Height) {
-		out = f.apply(out, narrow, to.Width*c)
+		out = apply(f, out, narrow, to.Width*c)
 	}
 	return out
 }
@@ -60,15 +63,15 @@ func filters(size, n int) []filter {
 }
 
 // apply computes the weighted mean of the input elements that the filter covers, and appends the
-// mean to `out`. An element is a pixel or a line of pixels, and is `size` bytes long.
-func (f filter) apply(out, in []byte, size int) []byte {
+// mean to `out`. An element is a pixel or a line of pixels, and is `size` samples long.
+func apply[T sample](f filter, out, in []T, size int) []T {
 	for k := range size {
-		sum, at := int32(1<<(weightBits-1)), f.first*size+k
+		sum, at := int64(1<<(weightBits-1)), f.first*size+k
 		for _, weight := range f.weights {
-			sum += weight * int32(in[at])
+			sum += int64(weight) * int64(in[at])
 			at += size
 		}
-		out = append(out, byte(min(sum>>weightBits, 255)))
+		out = append(out, T(min(sum>>weightBits, int64(^T(0)))))
 	}
 	return out
 }

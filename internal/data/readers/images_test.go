@@ -3,6 +3,8 @@ package readers_test
 import (
 	"encoding/base64"
 	"fmt"
+	"image"
+	"image/png"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -131,6 +133,20 @@ func TestImagesInAllForms(t *testing.T) {
 			if x, y := stats.Matrix(rows); !slices.Equal(x, want) || !slices.Equal(y, []float32{0, 1}) {
 				t.Errorf("%v, %s: other pixels, or the labels %v", shape, name, y)
 			}
+		}
+	}
+}
+
+func TestATableWarnsOfSixteenBitImages(t *testing.T) {
+	bounds := image.Rect(0, 0, 7, 5)
+	for want, m := range []image.Image{image.NewGray(bounds), image.NewGray16(bounds)} {
+		var file strings.Builder
+		_ = png.Encode(&file, m)
+		dir := folderOf(t, map[string]string{"cat/1.png": file.String(), "dog/2.png": file.String()})
+		rows, skipped, err := rowsAt(dir, petSchema([]int{5, 7}), readers.CSV{})
+		got := strings.Count(fmt.Sprint(skipped.Warnings), "upper 8 bits")
+		if len(rows) != 2 || got != want {
+			t.Errorf("%T: %d rows, warnings %q, %v", m, len(rows), skipped.Warnings, err)
 		}
 	}
 }

@@ -51,6 +51,8 @@ type Examples struct {
 	Names     []string // the file's arrays or columns
 	// Input writes the unscaled values of example i to x. It is safe for concurrent use.
 	Input func(i int, x []float32) error
+	// Has16Bits reports whether example i is a 16-bit PNG. It is nil unless Encoded is true.
+	Has16Bits func(i int) bool
 }
 
 // Describe returns the properties that all examples of a data set must share.

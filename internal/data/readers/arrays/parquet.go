@@ -56,6 +56,7 @@ func readParquet(file *io.SectionReader, path string, o Options) (*Examples, err
 	})
 	e.Shape = []int{images.size.Height, images.size.Width, images.size.Channels}
 	e.Input = images.decode
+	e.Has16Bits = func(i int) bool { return images.files[i].Has16Bits() }
 	return e, err
 }
 
@@ -107,7 +108,16 @@ func (l *imageList) add(file []byte) error {
 func (l *imageList) decode(i int, x []float32) error {
 	size := l.size
 	size.Channels = len(x) / (size.Height * size.Width)
-	pixels, err := l.files[i].Decode(size)
+	if l.files[i].Has16Bits() {
+		return decodeInto(x, l.files[i].Decode16, size)
+	}
+	return decodeInto(x, l.files[i].Decode, size)
+}
+
+func decodeInto[T byte | uint16](
+	x []float32, decode func(imagefile.Size) ([]T, error), size imagefile.Size,
+) error {
+	pixels, err := decode(size)
 	for k, p := range pixels {
 		x[k] = float32(p)
 	}

@@ -15,6 +15,11 @@ import (
 // maxImageRow is the maximum size in bytes of a row that may contain a base64-encoded image.
 const maxImageRow = 8 << 20
 
+// depthWarning explains what a table does with 16-bit PNGs.
+const depthWarning = "tables and models keep only the upper 8 bits of a 16-bit PNG, so images that " +
+	"use only the lower 10 or 12 bits become nearly black; brighten copies of such images for both " +
+	"training and prediction, for 10 bits with: magick mogrify -evaluate multiply 64 -depth 8 FILE"
+
 // rowLimit returns the maximum size in bytes of a line in a file with the schema s, which may be
 // nil.
 func rowLimit(s *schemas.Schema) int {
@@ -41,6 +46,7 @@ func (f *rowReader) setImage(row schemas.Row, text string) error {
 		err = file.Fits(imagefile.SizeOf(f.schema.Image), config.room().Bytes())
 	}
 	if err == nil {
+		f.fields.saw16Bits = f.fields.saw16Bits || file.Has16Bits()
 		err = schemas.SetImage(f.schema, row, file)
 	}
 	if err != nil && named {
