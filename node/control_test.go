@@ -1,13 +1,17 @@
 package node
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/node/inference"
@@ -50,6 +54,38 @@ func reach(t *testing.T, dir string) *Controller {
 }
 
 func withControl(c *Config, _ *Deps) { c.Control = true }
+
+func TestCommandsWaitForABusyNodeButNotForAFrozenOne(t *testing.T) {
+	for _, frozen := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			transport := &http.Transport{DisableKeepAlives: true,
+				DialContext: func(context.Context, string, string) (net.Conn, error) {
+					client, server := net.Pipe()
+					if !frozen {
+						go answerSlowly(server)
+					}
+					return client, nil
+				}}
+			start := time.Now()
+			_, err := (&Controller{http: &http.Client{Transport: transport}}).Status(t.Context())
+			took := time.Since(start)
+			if frozen && (!strings.Contains(fmt.Sprint(err), "did not respond") || took != probeTimeout) ||
+				!frozen && (err != nil || took != time.Hour) {
+				t.Errorf("frozen %v: after %v: %v", frozen, took, err)
+			}
+		})
+	}
+}
+
+// answerSlowly answers a probe at once, and any other request after an hour.
+func answerSlowly(conn net.Conn) {
+	defer conn.Close()
+	req, err := http.ReadRequest(bufio.NewReader(conn))
+	if err == nil && req.RequestURI != "*" {
+		time.Sleep(time.Hour)
+	}
+	fmt.Fprint(conn, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
+}
 
 // The status lists each update that left the machine, with its time, size, policy and outcome. An
 // update is listed before its first byte is sent, and stays listed after a restart.

@@ -11,9 +11,11 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"time"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/sockets"
+	"choir.example/internal/usererr"
 	"choir.example/node/inference"
 )
 
@@ -68,6 +70,31 @@ func (c *Controller) dial(ctx context.Context) (net.Conn, error) {
 	return nil, fmt.Errorf("connect to the node in %s: %w", c.dir, err)
 }
 
+// probeTimeout is how long a node may take to answer a request that needs no work.
+const probeTimeout = 20 * time.Second
+
+// checkResponds returns an error if the node's process is frozen, in which case the operating
+// system still accepts connections. Commands have no timeout of their own, because an import can
+// take hours. Every version's HTTP server answers "OPTIONS *" without calling a handler.
+func (c *Controller) checkResponds(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(limited, http.MethodOptions, "http://node", nil)
+	if err != nil {
+		return err
+	}
+	req.URL.Opaque = "*"
+	resp, err := c.http.Do(req)
+	switch {
+	case err == nil:
+		return resp.Body.Close()
+	case limited.Err() == nil || ctx.Err() != nil:
+		return nil // the command's own request reports other failures
+	}
+	return usererr.WithHint(fmt.Errorf("the node in %s is running, but did not respond within %v",
+		c.dir, probeTimeout), "its process may be suspended or short of memory; resume or restart it")
+}
+
 // call sends a request and decodes the reply into out.
 func (c *Controller) call(ctx context.Context, method, path string, body io.Reader, out any) error {
 	resp, err := c.send(ctx, method, path, body)
@@ -83,6 +110,9 @@ func (c *Controller) call(ctx context.Context, method, path string, body io.Read
 func (c *Controller) send(
 	ctx context.Context, method, path string, body io.Reader,
 ) (*http.Response, error) {
+	if err := c.checkResponds(ctx); err != nil {
+		return nil, err
+	}
 	req, err := http.NewRequestWithContext(ctx, method, "http://node"+path, body)
 	if err != nil {
 		return nil, err
