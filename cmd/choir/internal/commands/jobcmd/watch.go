@@ -116,6 +116,7 @@ type watcher struct {
 	stragglersPrinted time.Time
 	warned            bool     // whether a quantisationWarning has been printed
 	release           uint64   // the job's release in the previous status
+	justPublished     bool     // whether that release is new, and its metrics are not printed yet
 	progress          throttle // lines about a round that admits devices
 }
 
@@ -173,6 +174,7 @@ func (w *watcher) print(v jobView) error {
 		return nil
 	}
 	if w.state != "" && v.Release > w.release {
+		w.justPublished = true
 		if _, err := fmt.Fprintf(w.out, "%s: published release %d\n", v.Name, v.Release); err != nil {
 			return err
 		}
@@ -188,7 +190,7 @@ func (w *watcher) print(v jobView) error {
 	}
 	lines := []string{stateText}
 	if v.State == state.JobResting {
-		lines = slices.Concat(lines, v.Notes, v.qualityText(), v.Standing.Lines())
+		lines = slices.Concat(lines, v.Notes, w.releaseMetrics(v))
 	} else if v.Reason != "" {
 		lines = append(lines, v.stepText()...)
 	}
@@ -198,6 +200,18 @@ func (w *watcher) print(v jobView) error {
 		}
 	}
 	return nil
+}
+
+// releaseMetrics returns the metrics of a resting job's release. They may predate the rounds above
+// them, because a requested run has not started yet or because the last run published nothing.
+func (w *watcher) releaseMetrics(v jobView) []string {
+	lines := slices.Concat(v.qualityText(), v.Standing.Lines())
+	if len(lines) > 0 && !w.justPublished {
+		lines = slices.Insert(lines, 0, fmt.Sprintf(
+			"the metrics below are those of release %d, which was published earlier", v.Release))
+	}
+	w.justPublished = false
+	return lines
 }
 
 // clippedShareThreshold determines when `choir job watch` warns about clipping. It warns if

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/view"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -60,6 +61,30 @@ func TestWatchNamesEachNewRelease(t *testing.T) {
 	const want = "j: running\nj: published release 3\nj: published release 4\n"
 	if out.String() != want {
 		t.Errorf("printed\n%swant\n%s", &out, want)
+	}
+}
+
+// The job is continued twice, and only the first of these runs publishes a model.
+func TestWatchSaysWhenMetricsAreThoseOfAnEarlierRelease(t *testing.T) {
+	var out strings.Builder
+	w := watcher{out: &out}
+	for i, c := range []struct {
+		state   string
+		release uint64
+		want    string
+	}{
+		{"resting", 1, "those of release 1, which was published earlier\nj: AUC"},
+		{"running", 1, "running"},
+		{"resting", 2, "published release 2\nj: resting\nj: AUC"},
+		{"running", 2, "running"},
+		{"resting", 2, "those of release 2, which was published earlier\nj: AUC"},
+	} {
+		out.Reset()
+		err := w.print(jobView{Name: "j", State: c.state, Release: c.release,
+			Variants: []view.Variant{{Name: "float32", Published: true, Metrics: auc(.8)}}})
+		if err != nil || !strings.Contains(out.String(), c.want) {
+			t.Errorf("status %d prints\n%s%v", i, &out, err)
+		}
 	}
 }
 
