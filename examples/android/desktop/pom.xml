@@ -26,7 +26,7 @@
         </exclusion>
       </exclusions>
     </dependency>
-    <!-- The app is compiled against SDK 34. Robolectric needs SDK 35 to start an activity. -->
+    <!-- The tests compile against SDK 34, and run on SDK 35, the newest that JDK 17 can load. -->
     <dependency>
       <groupId>org.robolectric</groupId>
       <artifactId>android-all</artifactId>

@@ -22,7 +22,7 @@ public final class ShopActivity extends Activity {
   private CheckBox share;
 
   private interface Action {
-    void run(Recommender recommender) throws Exception;
+    void run() throws Exception;
   }
 
   @Override
@@ -56,7 +56,7 @@ public final class ShopActivity extends Activity {
   @Override
   protected void onResume() {
     super.onResume();
-    refreshAfter(recommender -> {});
+    refreshAfter(() -> {});
   }
 
   private void buy() {
@@ -68,16 +68,20 @@ public final class ShopActivity extends Activity {
       }
     }
     if (!basket.isEmpty()) {
-      refreshAfter(recommender -> recommender.addPurchase(basket, Instant.now()));
+      refreshAfter(() -> app.recommender().addPurchase(basket, Instant.now()));
     }
   }
 
   private void confirmErasure() {
     new AlertDialog.Builder(this)
         .setMessage(R.string.erase_question)
-        .setPositiveButton(R.string.erase, (dialog, button) -> refreshAfter(Recommender::erase))
+        .setPositiveButton(R.string.erase, (dialog, button) -> erase())
         .setNegativeButton(android.R.string.cancel, null)
         .show();
+  }
+
+  private void erase() {
+    refreshAfter(() -> app.recommenderOrReset().erase());
   }
 
   private void askForConsent() {
@@ -99,11 +103,14 @@ public final class ShopActivity extends Activity {
   private void refreshAfter(Action action) {
     app.localThread.execute(() -> {
       try {
-        action.run(app.recommender());
+        action.run();
         List<String> items = app.recommender().recommend();
         runOnUiThread(() -> show(items));
       } catch (Exception e) {
-        String message = getString(R.string.failed, e.getMessage());
+        String message =
+            StorageKey.isLost(e)
+                ? getString(R.string.key_lost)
+                : getString(R.string.failed, e.getMessage());
         runOnUiThread(() -> Toast.makeText(this, message, Toast.LENGTH_LONG).show());
       }
     });

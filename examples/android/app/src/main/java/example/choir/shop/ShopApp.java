@@ -5,6 +5,7 @@ import android.content.SharedPreferences;
 import android.util.Log;
 import java.io.File;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.security.GeneralSecurityException;
 import java.security.Key;
 import java.util.ArrayList;
@@ -20,12 +21,14 @@ import org.json.JSONObject;
 public class ShopApp extends Application {
   static final String TAG = "Shop";
   private static final String CONSENT = "consent";
+  private static final String NODE_DIR = "choir";
+  private static final String KEY_FILE = "storage.key";
 
   // With two threads, a purchase never waits for the network.
   final ExecutorService localThread = Executors.newSingleThreadExecutor();
   final ExecutorService networkThread = Executors.newSingleThreadExecutor();
 
-  private Recommender recommender;
+  Recommender recommender; // null until the node is open
 
   /** Opens the node on first use. It stays open until Android kills the process. */
   synchronized Recommender recommender() throws Exception {
@@ -35,15 +38,49 @@ public class ShopApp extends Application {
     return recommender;
   }
 
+  /**
+   * Opens the node for erasing or leaving, which must work even if the key is lost. In that case it
+   * deletes the unreadable files and returns an empty node. The old membership then expires, because
+   * nothing can sign its withdrawal.
+   */
+  synchronized Recommender recommenderOrReset() throws Exception {
+    try {
+      return recommender();
+    } catch (GeneralSecurityException e) {
+      if (!StorageKey.isLost(e)) {
+        throw e;
+      }
+    }
+    // In this order, a reset that is interrupted can be repeated.
+    deleteTree(new File(getNoBackupFilesDir(), NODE_DIR));
+    deleteWrappingKey();
+    deleteTree(new File(getNoBackupFilesDir(), KEY_FILE));
+    return recommender();
+  }
+
+  private static void deleteTree(File root) throws IOException {
+    File[] children = root.listFiles();
+    if (children != null) {
+      for (File child : children) {
+        deleteTree(child);
+      }
+    }
+    Files.deleteIfExists(root.toPath());
+  }
+
   Recommender open() throws Exception {
     // Android omits this directory from cloud backups and from transfers to another phone.
     File dir = getNoBackupFilesDir();
-    byte[] key = StorageKey.load(new File(dir, "storage.key"), wrappingKey());
-    return new Recommender(new File(dir, "choir"), key, schema());
+    byte[] key = StorageKey.load(new File(dir, KEY_FILE), wrappingKey());
+    return new Recommender(new File(dir, NODE_DIR), key, schema());
   }
 
   Key wrappingKey() throws GeneralSecurityException, IOException {
     return StorageKey.wrappingKey();
+  }
+
+  void deleteWrappingKey() throws GeneralSecurityException, IOException {
+    StorageKey.deleteWrappingKey();
   }
 
   ShopServer server() {

@@ -1,6 +1,7 @@
 package example.choir.shop;
 
 import android.security.keystore.KeyGenParameterSpec;
+import android.security.keystore.KeyPermanentlyInvalidatedException;
 import android.security.keystore.KeyProperties;
 import android.util.AtomicFile;
 import java.io.File;
@@ -10,6 +11,8 @@ import java.security.GeneralSecurityException;
 import java.security.Key;
 import java.security.KeyStore;
 import java.security.SecureRandom;
+import java.security.UnrecoverableKeyException;
+import javax.crypto.AEADBadTagException;
 import javax.crypto.Cipher;
 import javax.crypto.KeyGenerator;
 import javax.crypto.spec.GCMParameterSpec;
@@ -45,6 +48,20 @@ final class StorageKey {
             .setEncryptionPaddings(KeyProperties.ENCRYPTION_PADDING_NONE)
             .build());
     return generator.generateKey();
+  }
+
+  /** Deletes the Keystore's key, so that {@link #wrappingKey} creates a new one. */
+  static void deleteWrappingKey() throws GeneralSecurityException, IOException {
+    KeyStore store = KeyStore.getInstance(KEYSTORE);
+    store.load(null);
+    store.deleteEntry(ALIAS);
+  }
+
+  /** Reports whether an exception means that the Keystore's key was replaced or is unusable. */
+  static boolean isLost(Exception e) {
+    return e instanceof AEADBadTagException
+        || e instanceof UnrecoverableKeyException
+        || e instanceof KeyPermanentlyInvalidatedException;
   }
 
   /** Unwraps the key in a file, which it creates on first use. */

@@ -53,11 +53,11 @@ public final class TrainingService extends JobService {
         if (app.hasConsent()) {
           app.recommender().train(app.server(), () -> app.hasConsent() && !stopped.get());
         } else {
-          app.recommender().leave();
+          app.recommenderOrReset().leave();
         }
       } catch (Exception e) {
         Log.w(ShopApp.TAG, "background job", e);
-        retry = !Recommender.hasCode(e, Mobile.CodeRevoked);
+        retry = !Recommender.hasCode(e, Mobile.CodeRevoked) && !StorageKey.isLost(e);
       }
       if (!stopped.get()) {
         jobFinished(parameters, retry);

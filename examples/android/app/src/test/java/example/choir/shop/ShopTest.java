@@ -13,7 +13,10 @@ import static org.robolectric.Shadows.shadowOf;
 import android.app.job.JobInfo;
 import android.app.job.JobScheduler;
 import android.content.pm.ApplicationInfo;
+import android.graphics.Insets;
 import android.net.NetworkCapabilities;
+import android.view.View;
+import android.view.WindowInsets;
 import android.widget.ListView;
 import android.widget.TextView;
 import java.io.File;
@@ -114,6 +117,49 @@ public final class ShopTest {
     assertEquals(Mobile.CodeWrongKey, Mobile.errorCode(refusal));
     app.wrappingKey = KeyGenerator.getInstance("AES").generateKey();
     assertThrows(AEADBadTagException.class, app::open);
+  }
+
+  @Test
+  public void erasesAfterTheKeyIsLost() throws Exception {
+    answer(BUTTON_NEGATIVE);
+    buy("tea", "jam");
+    app.restartWithoutKey();
+    assertThrows(AssertionError.class, this::openScreen);
+    assertEquals(app.getString(R.string.key_lost), ShadowToast.getTextOfLatestToast());
+    ShadowToast.reset();
+
+    click(R.id.erase);
+    answer(BUTTON_POSITIVE);
+    buy("tea");
+    assertEquals(1, rows(app.recommender()));
+  }
+
+  @Test
+  public void leavesAfterTheKeyIsLost() throws Exception {
+    app.server = backend.start();
+    answer(BUTTON_POSITIVE);
+    buy("tea");
+    assertTrue(runJob());
+    assertNotEquals("", name());
+    app.restartWithoutKey();
+    assertTrue("training retries", runJob());
+    assertThrows("training reset the node", AEADBadTagException.class, app::recommender);
+
+    click(R.id.share);
+    assertTrue("leaving retries", runJob());
+    assertEquals("", name());
+    assertEquals(0, rows(app.recommender()));
+  }
+
+  @Test
+  public void screenAvoidsTheSystemBars() {
+    View layout = (View) screen.findViewById(R.id.erase).getParent();
+    layout.dispatchApplyWindowInsets(
+        new WindowInsets.Builder()
+            .setInsets(WindowInsets.Type.systemBars(), Insets.of(0, 70, 0, 90))
+            .build());
+    assertEquals(70, layout.getPaddingTop());
+    assertEquals(90, layout.getPaddingBottom());
   }
 
   @Test

@@ -1,6 +1,8 @@
 package example.choir.shop;
 
+import java.security.GeneralSecurityException;
 import java.security.Key;
+import javax.crypto.KeyGenerator;
 import javax.crypto.spec.SecretKeySpec;
 
 /** The app with a local shop server, and a software key because Robolectric has no Keystore. */
@@ -11,6 +13,18 @@ public final class TestApp extends ShopApp {
   @Override
   Key wrappingKey() {
     return wrappingKey;
+  }
+
+  @Override
+  void deleteWrappingKey() throws GeneralSecurityException {
+    wrappingKey = KeyGenerator.getInstance("AES").generateKey();
+  }
+
+  /** Simulates a new process on a phone whose Keystore has lost its key. */
+  void restartWithoutKey() throws Exception {
+    recommender().close();
+    recommender = null;
+    deleteWrappingKey();
   }
 
   @Override
