@@ -5,6 +5,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"choir.example/internal/eval/stopping"
 )
 
 // RoundDetails holds a round's warnings, and its metrics other than accuracy, loss and AUC.
@@ -48,6 +50,18 @@ func (t *trial) warn(text string) {
 	t.details.Warnings = appendNew(t.details.Warnings, text)
 	if len(t.result.Notes) < maxNotes {
 		t.result.Notes = appendNew(t.result.Notes, text)
+	}
+}
+
+// warnIfUnchanged adds a note if a finished run still has its initial weights.
+func (t *trial) warnIfUnchanged() {
+	r := t.result
+	// The digests usually show a change, which saves building the initial model again.
+	changed := slices.ContainsFunc(r.Series, func(m Measurement) bool {
+		return m.ModelDigest != r.ModelDigest
+	})
+	if !changed && slices.Equal(t.lastModel, t.initialParams()) {
+		r.Notes = appendNew(r.Notes, stopping.UnchangedNote)
 	}
 }
 

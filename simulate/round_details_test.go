@@ -9,12 +9,34 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/eval/stopping"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
+
+func TestTrainingACopyOfTheModelIsReported(t *testing.T) {
+	tier.Programs.Require(t)
+	for target, want := range map[string]bool{"copy.deepcopy(model)": true, "model": false} {
+		x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 2}, Rounds: 1}, "json", `
+import choir, copy
+@choir.trainer
+def train(model, rows, task):
+    `+target+`["w"][0] += 0.5
+    return 1
+@choir.evaluator
+def evaluate(model, task):
+    return 1, None, 1
+choir.serve({"w": [0.25]})
+`)
+		r, err := Run(t.Context(), x, RunConfig{Workers: 1})
+		if err != nil || slices.Contains(r.Notes, stopping.UnchangedNote) != want {
+			t.Errorf("training %s: %+v, %v", target, r, err)
+		}
+	}
+}
 
 // Nodes with 1, 2 and 3 examples report 3e-8, 6e-8 and 9e-8, so the weighted mean is 7e-8.
 func TestTrainerMetricsOfEveryRound(t *testing.T) {

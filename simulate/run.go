@@ -159,6 +159,7 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 		return t.timedResult(), fmt.Errorf("experiment %s: %w", x.Name, err)
 	}
 	r := t.timedResult()
+	t.warnIfUnchanged()
 	if t.resumedRound() < t.rounds {
 		t.trainers.addMetricsTo(r)
 	}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/reasons"
@@ -25,7 +26,12 @@ func (r Release) Withheld() string {
 func (j *Job) Notes() (notes []string) {
 	spec := j.MustSpec()
 	stops := spec.MinGainPpm > 0
-	if j.IsQuery() || j.State != JobFinished && (j.Wakes == 0 || !stops || j.Ending.Interrupted) {
+	switch {
+	case j.IsQuery() || j.State != JobFinished && (j.Wakes == 0 || j.Ending.Interrupted):
+		return nil
+	case j.changedNoWeight():
+		return []string{stopping.UnchangedNote}
+	case j.State != JobFinished && !stops:
 		return nil
 	}
 	notes = j.voidNotes()
@@ -57,6 +63,13 @@ func (j *Job) Notes() (notes []string) {
 		return notes
 	}
 	return append(notes, trend.Note(evidence, longer))
+}
+
+// changedNoWeight reports whether every training round produced the model that it started from.
+func (j *Job) changedNoWeight() bool {
+	rounds := j.trainingRounds()
+	return len(rounds) > 0 &&
+		!slices.ContainsFunc(rounds, func(r *Round) bool { return r.Next != r.Model })
 }
 
 // SchemaNotes returns a note for the user if nodes still serve a model that predates a change to

@@ -23,6 +23,10 @@ const (
 // DivergenceHint is advice on which job settings to change if training diverges.
 const DivergenceHint = "lower local.learning_rate or strategy.server_rate, or set local.clip: 1"
 
+// UnchangedNote is the warning for a run that ends with the weights that it started from.
+const UnchangedNote = "training changed no weight of the shared model; check local.learning_rate " +
+	"and compression, and that a trainer changes the model that it receives rather than a copy"
+
 // Note describes the trend and how to fix it. It returns "" if the trend is Settled. `evidence` is
 // the text that TrendOf returned, and `longer` is advice on how to train for more rounds.
 func (t Trend) Note(evidence, longer string) string {

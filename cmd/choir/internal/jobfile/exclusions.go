@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
 	"choir.example/internal/present/format"
@@ -80,6 +81,7 @@ func (s *Submission) tableMisfit(
 		encoded = s.TableSettings
 	}
 	settings, err := tablespec.Parse(encoded)
+	table = schemas.WithoutHistoryColumns(table) // nodes compute these columns; no table stores them
 	table.Grow = settings.Grow
 	return store.Misfit(table, next), err
 }
