@@ -84,6 +84,7 @@ var calls = map[string]callRule{
 	choirv1.Rosters_CatchUp_FullMethodName: {byAnonymous, anyFreshness},
 
 	choirv1.Withdrawals_Withdraw_FullMethodName: {byAnonymous, unlessBehind},
+	choirv1.Moves_Finish_FullMethodName:         {byAnonymous, unlessBehind},
 
 	choirv1.Nodes_Poll_FullMethodName:       {byNodes, unlessStale},
 	choirv1.Nodes_Upload_FullMethodName:     {byNodes, unlessStale},

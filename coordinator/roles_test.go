@@ -46,6 +46,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.TableOffers":  {seal.RoleNode},
 	"choir.v1.Rosters":      {seal.RoleNone},
 	"choir.v1.Restorations": {seal.RoleNone}, // callers with an accepted certificate do not need this
+	"choir.v1.Moves":        {seal.RoleNone},
 	"choir.v1.Withdrawals":  {seal.RoleNone},
 	"choir.v1.Monitoring":   {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
 }

@@ -52,6 +52,7 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterEncodersServer(s, encodersService{Coordinator: c})
 	choirv1.RegisterRestorationsServer(s, restorationsService{Coordinator: c})
 	choirv1.RegisterWithdrawalsServer(s, withdrawalsService{Coordinator: c})
+	choirv1.RegisterMovesServer(s, movesService{Coordinator: c})
 	choirv1.RegisterRostersServer(s, rostersService{Coordinator: c})
 	choirv1.RegisterPeersServer(s, peersService{Coordinator: c})
 	return s

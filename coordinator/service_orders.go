@@ -102,9 +102,14 @@ func (c ordersService) List(
 ) (*choirv1.ListOrdersReply, error) {
 	s := c.replica.State()
 	reply := &choirv1.ListOrdersReply{Next: s.NextOrder()}
+	for _, m := range s.Moves {
+		reply.Moves = append(reply.Moves,
+			&choirv1.MovedNode{Name: m.Node, Successor: m.Successor, Outcome: m.Outcome})
+	}
 	for _, o := range s.Orders {
-		if cmp.Or(req.Action, o.Order.Action) != o.Order.Action ||
-			cmp.Or(req.Model, o.Order.Model) != o.Order.Model {
+		wanted := cmp.Or(req.Action, o.Order.Action) == o.Order.Action ||
+			req.Action == audit.OrderErase && o.Order.Erases()
+		if !wanted || cmp.Or(req.Model, o.Order.Model) != o.Order.Model {
 			continue
 		}
 		one := &choirv1.OrderStatus{Record: audit.Encode(o.Order), Asked: uint32(len(o.Asked)),

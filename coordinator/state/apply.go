@@ -149,6 +149,8 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.succeedNode(b.SucceedNode)
 	case *choirv1.Command_WithdrawNode:
 		return t.withdraw(b.WithdrawNode)
+	case *choirv1.Command_FinishMove:
+		return t.finishMove(b.FinishMove)
 	case *choirv1.Command_RenewDevice:
 		return t.renewDevice(b.RenewDevice)
 	case *choirv1.Command_ExpireDevices:

@@ -39,6 +39,17 @@ func (s *State) OrderSecrets() (ids []Digest) {
 	return ids
 }
 
+// orderNeeds returns the oldest protocol version that supports an order's action.
+func orderNeeds(c *choirv1.GiveOrder) uint32 {
+	if c == nil {
+		return protocol.Oldest
+	}
+	record, _ := audit.Decode(c.Record) // giveOrder rejects a malformed record
+	o, ok := record.(*audit.Order)
+	return max(protocol.DeviceOrders.NeededIf(ok && o.Action == audit.OrderEraseDevice),
+		protocol.UnverifiedErasures.NeededIf(ok && o.Action == audit.OrderClose))
+}
+
 // giveOrder applies an erasure or recall order that a person has signed.
 func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	record, err := audit.Decode(c.Record)
@@ -63,6 +74,9 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	recalls := o.Action == audit.OrderRecall
 	if err = o.Check(members, t.NextOrder()); err == nil && recalls {
 		err = t.checkRecall(o)
+	} else if err == nil && o.Action == audit.OrderClose {
+		n := t.Member(o.Nodes[0])
+		err = t.Moves.CheckClose(t.Orders, o.Nodes[0], n.Key != nil && !n.Revoked)
 	} else if err == nil {
 		err = t.Orders.CheckRepeat(o)
 	}
@@ -71,7 +85,7 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	}
 	t.recordDate(c.TimeMs)
 	t.record(o)
-	t.Orders = t.Orders.With(o, t.Log.Size()-1, t.NodeNames())
+	t.Moves, t.Orders = t.Moves.After(o, t.Orders.With(o, t.Log.Size()-1, t.NodeNames()))
 	if recalls {
 		return t.recall(o, cmp.Or(c.Oldest, protocol.Orders.Version()))
 	}

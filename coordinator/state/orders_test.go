@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 var orderForm = regexp.MustCompile(`\$(recall|confirm)\((\w+) (\w+)\)`)
@@ -59,6 +60,18 @@ func TestGapsNeedProtocol4(t *testing.T) {
 			Nodes: map[string]state.Node{"a": {Key: key[32:]}}}
 		if fresh, err := s.SiftConfirmations([]audit.Confirmation{c}); len(fresh) != want {
 			t.Errorf("protocol %d: %v, %v", speaks, fresh, err)
+		}
+	}
+}
+
+func TestNewActionsWaitForAllCoordinators(t *testing.T) {
+	for action, want := range map[string]uint32{
+		audit.OrderErase: 3, audit.OrderEraseDevice: 6, audit.OrderClose: 6,
+	} {
+		give := &choirv1.GiveOrder{Record: audit.Encode(&audit.Order{Action: action})}
+		got := state.Needs(&choirv1.Command{Body: &choirv1.Command_GiveOrder{GiveOrder: give}})
+		if got != want {
+			t.Errorf("%s needs protocol %d, want %d", action, got, want)
 		}
 	}
 }

@@ -173,6 +173,10 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.SucceedNode.record":    protocol.Successions,
 	"choir.v1.SucceedNode.time_ms":   protocol.Successions,
 
+	"choir.v1.Command.finish_move": protocol.MoveReceipts,
+	"choir.v1.FinishMove.record":   protocol.MoveReceipts,
+	"choir.v1.FinishMove.time_ms":  protocol.MoveReceipts,
+
 	"choir.v1.Command.act":              protocol.Attribution,
 	"choir.v1.Act.name":                 protocol.Attribution,
 	"choir.v1.Act.role":                 protocol.Attribution,
@@ -333,6 +337,7 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
 	needed := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()),
+		orderNeeds(c.GetGiveOrder()),
 		protocol.Devices.NeededIf(c.GetCreateToken().GetRole() == device.Role))
 	// A job that disables the student model needs newer coordinators, but not newer nodes. This
 	// check is therefore not in SpecNeeds, which returns the protocol version that nodes need.

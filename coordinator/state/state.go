@@ -102,6 +102,7 @@ type State struct {
 	Day    int64        `json:",omitempty"` // last date in the audit log, in days since 1970
 
 	Orders audit.Orders `json:",omitempty"`
+	Moves  audit.Moves  `json:",omitempty"`
 	// Named becomes true when the audit log first records which person performed an action. From
 	// then on, every action by a person must be recorded with that person's name.
 	Named bool `json:",omitempty"`

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -38,7 +39,40 @@ func (t *transition) succeedNode(c *choirv1.SucceedNode) error {
 	if old := t.Nodes[r.From]; r.Basis == audit.BasisFinal && !old.Revoked {
 		t.putRevoked(r.From, old)
 	}
-	t.Orders = t.Orders.Inherited(r.Succession)
+	t.Moves, t.Orders = t.Moves.After(r, t.Orders.Inherited(r.Succession))
+	t.recordDate(c.TimeMs)
+	t.record(r)
+	// A node that has withdrawn leaves no copy: it destroys its rows, or its successor enrols in the
+	// same directory.
+	leavesCopy := r.Basis != audit.BasisUnspent && t.Nodes[r.From].Withdrawn == 0
+	if leavesCopy && protocol.MoveReceipts.In(t.Speaks()) {
+		moved := &audit.RowsMoved{Node: r.From, Successor: r.Node}
+		t.Moves, t.Orders = t.Moves.After(moved, t.Orders)
+		t.record(moved)
+	}
+	return nil
+}
+
+// CheckDestruction decodes and verifies a moved node's statement that it has destroyed its rows.
+func (s *State) CheckDestruction(b []byte) (*audit.RowsDestroyed, error) {
+	record, err := audit.Decode(b)
+	r, ok := record.(*audit.RowsDestroyed)
+	if err != nil || !ok {
+		return nil, fmt.Errorf("%w: the record is not a valid destruction of rows", ErrFormat)
+	}
+	return r, r.Check(s.Cluster, s.NodeKey(r.Node), s.Ledger)
+}
+
+// finishMove records the destruction of a moved node's rows, which answers its orders.
+func (t *transition) finishMove(c *choirv1.FinishMove) error {
+	r, err := t.CheckDestruction(c.Record)
+	if err != nil || t.Moves.IsFinished(r.Node) {
+		return err
+	}
+	if err := checkTime(c.TimeMs); err != nil {
+		return err
+	}
+	t.Moves, t.Orders = t.Moves.After(r, t.Orders)
 	t.recordDate(c.TimeMs)
 	t.record(r)
 	return nil

@@ -77,7 +77,7 @@ func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 	b.Awaiting, b.AwaitingPager = awaiting(r, s, c.now(s))
 	b.Approved, b.ApprovedPager = approved(r, s, c.now(s))
 	b.Orders, b.OrderPager = openOrders(r, s)
-	b.Advice = orderAdvice(s, b.Orders)
+	b.Advice = append(orderAdvice(s, b.Orders), erasureCaveats(s)...)
 	names := s.NodeNames()
 	highest, charged := s.HighestDeviceSpending(b.Delta)
 	if charged {
@@ -149,7 +149,8 @@ func approved(r *http.Request, s *state.State, now time.Time) (rows []approvedRo
 func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	var open audit.Orders
 	for _, o := range slices.Backward(s.Orders) {
-		if len(o.Outstanding()) > 0 {
+		awaited := func(node string) bool { return o.Answers[node].Outcome != audit.OutcomeUnverified }
+		if slices.ContainsFunc(o.Outstanding(), awaited) {
 			open = append(open, o)
 		}
 	}
@@ -178,6 +179,22 @@ func orderAdvice(s *state.State, shown []orderRow) []string {
 	}
 	if older > 0 {
 		lines = append(lines, oversight.DescribeLegacyErasures(older), oversight.LegacyDoneNote)
+	}
+	return lines
+}
+
+// erasureCaveats returns the limits of all erasures, including those that are no longer open.
+func erasureCaveats(s *state.State) []string {
+	var erasures []oversight.Order
+	for _, o := range s.Orders {
+		if o.Order.Erases() {
+			erasures = append(erasures,
+				oversight.OrderOf(o, func(node string) bool { return s.Member(node).Revoked }))
+		}
+	}
+	lines := oversight.Caveats(s.Moves, erasures...)
+	if len(erasures) > 0 {
+		lines = append(lines, oversight.CopiesNote)
 	}
 	return lines
 }

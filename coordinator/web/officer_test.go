@@ -97,6 +97,16 @@ func TestOfficerSeesWhyAnErasureIsPartial(t *testing.T) {
 		"confirmed 1 erasure under the weaker rules")
 }
 
+func TestOfficerSeesWhereRowsMayRemain(t *testing.T) {
+	s, phone := site(t), []string{"device-" + strings.Repeat("0", 28)}
+	s.state.Moves, s.state.Orders = audit.MovesOf([]audit.Record{
+		&audit.RowsMoved{Node: "n3", Successor: "n1"},
+		&audit.Order{Number: 1, Action: audit.OrderErase, Nodes: phone},
+		&audit.Order{Number: 2, Action: audit.OrderClose, Nodes: phone}})
+	want(t, page(t, s, "/officer"), "no open erasure", "Unfinished moves: n3 to n1",
+		"unverified, so rows may remain: "+phone[0], "search only for the given id", "move files")
+}
+
 func TestOfficerSeesPeriods(t *testing.T) {
 	s := site(t)
 	runDaily(t, s.state, []string{"n1"}, 2, func(int) int { return 1 })

@@ -81,8 +81,10 @@ func (r *builder) addNodes() {
 // addOrders adds the erasure and recall orders that were awaiting confirmation at some time in the
 // reporting period. Each order is shown with its status at the end of that period.
 func (r *builder) addOrders(records []audit.Record) {
-	for _, s := range audit.OrdersOf(records) {
-		last := s.Order.TimeMS
+	moves, orders := audit.MovesOf(records)
+	r.Moves = moves
+	for _, s := range orders {
+		last := max(s.Order.TimeMS, s.ClosedMS)
 		for _, answer := range s.Answers {
 			last = max(last, answer.TimeMS)
 		}
@@ -91,7 +93,7 @@ func (r *builder) addOrders(records []audit.Record) {
 		case len(o.Outstanding) == 0 && dayOf(last) < r.From && int(s.Leaf) < r.firstInPeriod:
 		case s.Order.Action == audit.OrderRecall:
 			r.Recalls = append(r.Recalls, o)
-		default:
+		case s.Order.Erases():
 			r.Erasures = append(r.Erasures, o)
 		}
 	}

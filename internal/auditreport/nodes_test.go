@@ -56,6 +56,19 @@ func TestOrdersAsOfThePeriodsEnd(t *testing.T) {
 		"recall release 2 of m")
 }
 
+func TestReportSaysWhereRowsMayRemain(t *testing.T) {
+	phone := []string{"device-" + strings.Repeat("0", 28)}
+	r := New(append(baseRecords(), &audit.RowsMoved{Node: "a", Successor: "b"},
+		&audit.Order{Number: 1, Action: audit.OrderErase, Nodes: phone},
+		&audit.Order{Number: 2, Action: audit.OrderEraseDevice, Nodes: phone},
+		&audit.Dated{TimeMS: 6 * dayMS},
+		&audit.Order{Number: 3, Action: audit.OrderClose, Nodes: phone, TimeMS: 6 * dayMS}),
+		Config{From: "1970-01-07"})
+	wantOnPage(t, r, "2 orders, closed without the confirmations", "Unfinished moves: a to b",
+		"0 of 1<td>none<br>Closed as unverified: "+phone[0], "erase all rows of "+phone[0],
+		"(devices search only for that id)", "do not cover move files and backups")
+}
+
 func TestWithdrawalsAndSuccessionsAreNoIncidents(t *testing.T) {
 	r := New(append(baseRecords(), &audit.Enrolled{Node: "c"}, &audit.Withdrawn{Node: "a"},
 		&audit.Succeeded{Succession: audit.Succession{Node: "c", From: "b", Basis: audit.BasisFinal}}),

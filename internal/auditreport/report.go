@@ -18,6 +18,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/oversight"
+	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 )
 
@@ -68,6 +69,8 @@ type Report struct {
 	// reporting period. They include the confirmations received by the end of that period.
 	Erasures []oversight.Order `json:"erasures"`
 	Recalls  []oversight.Order `json:"recalls"`
+	// Moves lists the nodes that had moved by the end of the period, and what became of their rows.
+	Moves audit.Moves `json:"moves,omitempty"`
 
 	Withdrawals []Event `json:"withdrawals"`
 	Successions []Event `json:"successions"`

@@ -31,7 +31,7 @@ func (r *builder) summary() []Finding {
 	return []Finding{
 		{Topic: "Policy", Section: "policy", Text: r.policyInForce()},
 		r.activity(), r.protection(), r.OutsideRounds.finding(), r.approvals(), r.spending(),
-		orderProgress("Erasures", r.Erasures), orderProgress("Recalls", r.Recalls),
+		r.erasures(), orderProgress("Recalls", r.Recalls),
 		{Topic: "Incidents", Section: "incidents", Attention: len(r.Incidents) > 0,
 			Text: formatTallies(tally{len(r.Incidents), "incident"})},
 		{Topic: "Changes", Section: "withdrawals", Text: formatTallies(
@@ -226,6 +226,14 @@ func (r *builder) spending() Finding {
 	return f
 }
 
+func (r *builder) erasures() Finding {
+	f := orderProgress("Erasures", r.Erasures)
+	for _, line := range oversight.Caveats(r.Moves, r.Erasures...) {
+		f.Text, f.Attention = f.Text+" "+line, true
+	}
+	return f
+}
+
 // orderProgress returns a finding that reports which orders still await confirmation by nodes.
 func orderProgress(topic string, orders []oversight.Order) Finding {
 	f := Finding{Topic: topic, Section: strings.ToLower(topic), Text: "None."}
@@ -241,6 +249,8 @@ func orderProgress(topic string, orders []oversight.Order) Finding {
 		f.Text = fmt.Sprintf("Confirmations from nodes are outstanding for %d of %s (order numbers: %s).",
 			len(open), all,
 			oversight.JoinFirst(open, maxNamed))
+	case slices.ContainsFunc(orders, func(o oversight.Order) bool { return len(o.Unverified) > 0 }):
+		f.Text = all + ", closed without the confirmations of some nodes."
 	case len(orders) > 0:
 		f.Text = all + ", confirmed by all addressed nodes."
 	}

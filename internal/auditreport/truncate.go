@@ -64,7 +64,7 @@ func advice(orders []oversight.Order) []string { return oversight.Advice(orders.
 // orders before those that still await confirmations.
 func (d detailLevel) orders(all []oversight.Order) excerpt[oversight.Order] {
 	return newest(slices.SortedStableFunc(slices.Values(all), func(a, b oversight.Order) int {
-		return min(len(a.Outstanding), 1) - min(len(b.Outstanding), 1)
+		return min(len(a.Nodes)-a.Done(), 1) - min(len(b.Nodes)-b.Done(), 1)
 	}), 8*d)
 }
 

@@ -76,7 +76,7 @@ func (c *Confirmation) checkOutcome(o *Order) error {
 	known := slices.DeleteFunc(Gaps(), func(gap string) bool { return !slices.Contains(named, gap) })
 	fit := c.Outcome == OutcomeDone && c.Gaps == NoGaps ||
 		c.Outcome == OutcomePartial && slices.Equal(named, known)
-	if !slices.Contains(outcomes, c.Outcome) || c.Gaps != "" && (!fit || o.Action != OrderErase) {
+	if !slices.Contains(outcomes, c.Outcome) || c.Gaps != "" && (!fit || !o.Erases()) {
 		return fmt.Errorf("unknown outcome %.32q", c.outcomeText())
 	}
 	return nil

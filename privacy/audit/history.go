@@ -91,6 +91,7 @@ type history struct {
 	lastDecision uint64 // number of the last officer decision
 
 	orders Orders
+	moves  Moves
 	// recalled holds the digests of the model files that were recalled. It is nil until the first
 	// recall order.
 	recalled map[[32]byte]bool

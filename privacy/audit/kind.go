@@ -126,6 +126,9 @@ var kinds = [...]recordKind{
 	KindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
 
 	KindDevicesExpired: kindOf("devices expired", (*history).expireDevices),
+
+	KindRowsMoved:     kindOf("rows moved", (*history).moveRows),
+	KindRowsDestroyed: kindOf("rows destroyed", (*history).destroyRows),
 }
 
 // recordKind describes how to decode and verify records of one kind.

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 )
 
@@ -22,6 +23,12 @@ const (
 	// OrderErase makes the listed nodes erase one customer's rows. The customer's id is in the blob
 	// that Order.Secret identifies.
 	OrderErase = "erase"
+	// OrderEraseDevice makes one device destroy all its rows. It is an action of its own, so that an
+	// older device rejects it instead of confirming it.
+	OrderEraseDevice = "erase-device"
+	// OrderClose stops waiting for one former member, whose erasures become OutcomeUnverified. No
+	// node receives it.
+	OrderClose = "close"
 )
 
 const domainOrder = "choir/order/v1"
@@ -104,8 +111,11 @@ func (r *Order) Digest() [32]byte { return sha256.Sum256(Encode(r)) }
 // that enrol later.
 func (r *Order) IsFor(node string) bool {
 	_, named := slices.BinarySearch(r.Nodes, node)
-	return named || r.Action == OrderRecall
+	return named && r.Action != OrderClose || r.Action == OrderRecall
 }
+
+// Erases reports whether the order erases a customer or a device.
+func (r *Order) Erases() bool { return r.Action == OrderErase || r.Action == OrderEraseDevice }
 
 // Verify checks that the order is well formed and validly signed, and returns the signer's
 // identity. The signer's certificate must come from one of the given roots, and must have been
@@ -134,6 +144,7 @@ func (r *Order) Verify(roots seal.Lineage) (seal.Identity, error) {
 func (r *Order) checkForm() error {
 	recalls := r.Model != "" || r.Version > 0 || r.Job != "" || len(r.Blobs) > 0
 	erases := len(r.Nodes) > 0 || r.Secret != [32]byte{} || r.Repeats > 0
+	onlyNode := !recalls && len(r.Nodes) == 1 && r.Secret == [32]byte{} && r.Repeats == 0
 	texts := r.Reason + " " + r.Model
 	switch {
 	case len(r.Reason) > maxNote || !utf8.ValidString(texts) ||
@@ -153,8 +164,16 @@ func (r *Order) checkForm() error {
 			return errors.New("an erasure order must have a secret and a sorted list of distinct nodes, " +
 				"and must not name a release")
 		}
+	case r.Action == OrderEraseDevice:
+		if !onlyNode || !device.IsName(r.Nodes[0]) {
+			return errors.New("an order to erase a device must name one device and nothing else")
+		}
+	case r.Action == OrderClose:
+		if !onlyNode || strings.TrimSpace(r.Reason) == "" {
+			return errors.New("an order to close a node must have one node, a reason and nothing else")
+		}
 	default:
-		return fmt.Errorf("the action is %.32q; expected recall or erase", r.Action)
+		return fmt.Errorf("the action is %.32q; expected recall, erase, erase-device or close", r.Action)
 	}
 	return nil
 }
@@ -185,7 +204,7 @@ func (r *Order) Check(m Members, next uint64) error {
 			r.Number, next)
 	}
 	for _, name := range r.Nodes {
-		if m.NodeKey(name) == nil {
+		if m.NodeKey(name) == nil && r.Action != OrderClose { // an expired device can be closed
 			return fmt.Errorf("node %.64q is not enrolled", name)
 		}
 	}
@@ -208,6 +227,9 @@ func (h *history) order(r *Order) error {
 	err := r.Check(h.members(), h.orders.Next(h.restored))
 	if err == nil && r.Action == OrderRecall {
 		err = h.recall(r)
+	} else if err == nil && r.Action == OrderClose {
+		node := r.Nodes[0]
+		err = h.moves.CheckClose(h.orders, node, h.nodes[node] != nil && !h.revoked[node])
 	} else if err == nil {
 		err = h.orders.CheckRepeat(r)
 	}
@@ -215,5 +237,6 @@ func (h *history) order(r *Order) error {
 		return fmt.Errorf("order %d: %w", r.Number, err)
 	}
 	h.orders = h.orders.With(r, uint64(len(h.before)), slices.Sorted(maps.Keys(h.nodes)))
+	h.moves, h.orders = h.moves.After(r, h.orders)
 	return nil
 }

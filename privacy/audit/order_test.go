@@ -42,6 +42,13 @@ func TestRulesOfOrders(t *testing.T) {
 			o.Number, o.Repeats = 2, first
 		})
 	}
+	second := func(by, action string, nodes ...string) *Order {
+		return order(by, func(o *Order) {
+			erases(nodes...)(o)
+			o.Number, o.Action, o.Secret, o.Reason = 2, action, [32]byte{}, "why"
+		})
+	}
+	phone, other := "device-"+strings.Repeat("0", 28), "device-"+strings.Repeat("1", 28)
 	recall, erasure := order("ada", nil), order("olga", erases("m"))
 	// In story, the nodes m and n have the keys 0 and 1.
 	answer := func(o *Order, node string, key byte, outcome string, at int64) Confirmation {
@@ -85,6 +92,16 @@ func TestRulesOfOrders(t *testing.T) {
 		{[]Record{order("ada", func(o *Order) { o.Repeats = 1 })}, "a recall order must have"},
 		{[]Record{recall, recall}, "the next number is 2"},
 		{[]Record{recall, order("ada", func(o *Order) { o.Number = 2 })}, "already"},
+
+		{[]Record{erasure, second("olga", OrderEraseDevice, "m")}, "must name one device"},
+		{[]Record{erasure, second("olga", OrderEraseDevice, phone, other)}, "must name one device"},
+		{[]Record{erasure, second("ada", OrderEraseDevice, phone)}, "operator ada may not"},
+		{[]Record{erasure, &NodeRevoked{"m"}, second("olga", OrderClose, "m")}, ""},
+		{[]Record{erasure, &NodeRevoked{"m"}, second("ada", OrderClose, "m")}, "may not close"},
+		{[]Record{erasure, second("olga", OrderClose, "m")}, "still a member"},
+		{[]Record{erasure, second("olga", OrderClose)}, "must have one node"},
+		{[]Record{recall, &NodeRevoked{"m"}, second("olga", OrderClose, "m")}, "no open erasure"},
+		{[]Record{erasure, batch(answer(erasure, "m", 0, OutcomeUnverified, 5))}, "unknown outcome"},
 
 		{[]Record{recall, batch()}, "the batch of confirmations is empty"},
 		{[]Record{batch(done)}, "the order does not exist or does not apply"},

@@ -25,6 +25,8 @@ type OrderState struct {
 	// confirming it, because many never return.
 	Asked   []string
 	Answers map[string]Answer `json:",omitempty"` // each node's latest confirmation
+	// ClosedMS is the time at which an officer last closed one of the nodes as unverified.
+	ClosedMS int64 `json:",omitempty"`
 }
 
 // Answer is a node's latest confirmation of an order.
@@ -48,6 +50,12 @@ const maxAnswers = 16
 
 // OrdersOf returns the orders in the records of a verified log.
 func OrdersOf(records []Record) (all Orders) {
+	_, all = MovesOf(records)
+	return all
+}
+
+// MovesOf returns the moves in the records of a verified log, and its orders.
+func MovesOf(records []Record) (moves Moves, all Orders) {
 	nodes := map[string]bool{}
 	for i, record := range records {
 		switch r := record.(type) {
@@ -60,16 +68,17 @@ func OrdersOf(records []Record) (all Orders) {
 		case *OrdersConfirmed:
 			all = all.Confirmed(r)
 		}
+		moves, all = moves.After(record, all)
 	}
-	return all
+	return moves, all
 }
 
 // Outstanding returns, in sorted order, the nodes that have not yet completed the order. Completing
 // a later erasure order for the same customer also completes this one. The result may include
-// revoked nodes.
+// revoked nodes, and those that were closed as unverified.
 func (o OrderState) Outstanding() []string {
 	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
-		return o.Answers[node].Outcome == OutcomeDone || o.Answers[node].Redone > 0
+		return !o.isOutstanding(node)
 	})
 }
 
@@ -132,6 +141,8 @@ func (all Orders) With(r *Order, leaf uint64, enrolled []string) Orders {
 	o := OrderState{Order: r, Leaf: leaf, Asked: r.Nodes}
 	if r.Action == OrderRecall {
 		o.Asked = slices.DeleteFunc(slices.Clone(enrolled), device.IsName)
+	} else if r.Action == OrderClose {
+		o.Asked = nil
 	}
 	return append(slices.Clip(all), o)
 }
@@ -233,13 +244,25 @@ const OutcomeInherited = "inherited"
 func (all Orders) Inherited(s Succession) Orders {
 	all = slices.Clone(all)
 	for i, o := range all {
-		at, asked := slices.BinarySearch(o.Asked, s.Node)
-		if o.Order.Action != OrderErase || asked || !o.Asks(s.From) {
-			continue
+		if o.Order.Action == OrderErase && !o.Asks(s.Node) && o.Asks(s.From) {
+			all[i] = o.withAnswer(s.Node, Answer{Outcome: OutcomeInherited})
 		}
-		answers := map[string]Answer{s.Node: {Outcome: OutcomeInherited}}
-		maps.Copy(answers, o.Answers)
-		all[i].Asked, all[i].Answers = slices.Insert(slices.Clone(o.Asked), at, s.Node), answers
 	}
 	return all
+}
+
+// withAnswer returns a copy of o that asks the node, and has the given answer from it.
+func (o OrderState) withAnswer(node string, a Answer) OrderState {
+	if at, asked := slices.BinarySearch(o.Asked, node); !asked {
+		o.Asked = slices.Insert(slices.Clone(o.Asked), at, node)
+	}
+	answers := map[string]Answer{}
+	maps.Copy(answers, o.Answers)
+	answers[node], o.Answers = a, answers
+	return o
+}
+
+// isOutstanding reports whether the node must confirm the order, and has not completed it.
+func (o OrderState) isOutstanding(node string) bool {
+	return o.Asks(node) && o.Answers[node].Outcome != OutcomeDone && o.Answers[node].Redone == 0
 }

@@ -119,6 +119,8 @@ var examples = []example{
 	{&Succeeded{Succession{"n", "o", "b"}, 64, dig(0xaa), []byte{9}},
 		"01 38 016e 016f 0162 8001 <aa> 0109"},
 	{&Withdrawn{"c", "n", 1, []byte{9}}, "01 30 0163 016e 02 0109"},
+	{&RowsMoved{"n", "o"}, "01 5a 016e 016f"},
+	{&RowsDestroyed{"c", "n", true, 1, []byte{9}}, "01 5b 0163 016e 01 02 0109"},
 	{&DevicesExpired{[]string{"d"}}, "01 51 01 0164"},
 	{&SumAdded{"j", 1, 2, 3, true}, "01 55 016a 01 02 03 01"},
 	{&ReleaseDeleted{"m", 3}, "01 21 016d 03"},

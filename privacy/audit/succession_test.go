@@ -22,6 +22,11 @@ func TestVerifierChecksSuccessions(t *testing.T) {
 		r.Node = node
 		return r
 	}
+	destroyed := func(signer byte) Record {
+		r := &RowsDestroyed{Cluster: "shop", Node: "m"}
+		r.Sign(ed25519.NewKeyFromSeed(append(make([]byte, 31), signer)))
+		return r
+	}
 	for _, c := range []struct {
 		want    string
 		records []Record
@@ -37,6 +42,11 @@ func TestVerifierChecksSuccessions(t *testing.T) {
 		{"node m also holds these rows", []Record{by(BasisLog, "n", "m")}},
 		{"was already revoked", []Record{final(0, "n", "n"), &NodeRevoked{"m"}}},
 		{"must be two different nodes", []Record{by(BasisUnspent, "n", "stranger")}},
+		{"<nil>", []Record{final(0, "n", "n"), &RowsMoved{"m", "n"}, destroyed(0)}},
+		{"has not taken over", []Record{final(0, "n", "n"), &RowsMoved{"m", "o"}}},
+		{"has not signed the destruction", []Record{final(0, "n", "n"), destroyed(1)}},
+		{"no node has taken over", []Record{by(BasisUnspent, "n", "m"), destroyed(0)}},
+		{"twice", []Record{final(0, "n", "n"), destroyed(0), destroyed(0)}},
 		{"Basis field is unknown", []Record{by("hearsay", "n", "m")}},
 	} {
 		if _, err := replay(encoded(append(f.story(), c.records...))); !strings.Contains(fmt.Sprint(err), c.want) {

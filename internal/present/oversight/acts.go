@@ -205,5 +205,8 @@ func describeOrder(o *audit.Order) string {
 	if o.Action == audit.OrderRecall {
 		return fmt.Sprintf("recalled release %d of model %s (order %d)", o.Version, o.Model, o.Number)
 	}
+	if o.Action == audit.OrderClose {
+		return fmt.Sprintf("closed node %s as unverified (order %d): %s", o.Nodes[0], o.Number, o.Reason)
+	}
 	return fmt.Sprintf("ordered an erasure (order %d)", o.Number)
 }

@@ -108,6 +108,10 @@ func Advice(orders ...Order) (lines []string) {
 		lines = append(lines, "Run choir data show on a node to see what prevents a complete erasure "+
 			"there. Once that is fixed, repeat the order with choir privacy erase --again ORDER.")
 	}
+	if slices.ContainsFunc(orders, Order.awaitsFormerMember) {
+		lines = append(lines, "If a former member will never confirm, close it as unverified with "+
+			"choir privacy close NODE --reason TEXT.")
+	}
 	if older {
 		lines = append(lines, LegacyDoneNote)
 	}

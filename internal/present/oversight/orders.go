@@ -19,6 +19,7 @@ type Order struct {
 	Version uint64    `json:"version,omitempty"`
 	// if this order repeats an erasure order, that order's number
 	Repeats uint64 `json:"repeats,omitempty"`
+	Coverage
 
 	Nodes       []string      `json:"nodes"` // nodes that must confirm the order
 	Outstanding []Outstanding `json:"outstanding"`
@@ -49,20 +50,25 @@ func OrderOf(s audit.OrderState, departed func(node string) bool) Order {
 		a := s.Answers[node]
 		o.Outstanding = append(o.Outstanding, Outstanding{node, a.Outcome, departed(node), a.Gaps})
 	}
-	if r.Action == audit.OrderErase {
+	if r.Erases() {
 		o.Unchecked = Unchecked(s.Asked, s.Checked(), o.Outstanding)
 	}
-	return o
+	return o.WithCoverage(r)
 }
 
 // Done returns the number of nodes that have confirmed the order as done.
-func (o Order) Done() int { return len(o.Nodes) - len(o.Outstanding) }
+func (o Order) Done() int { return len(o.Nodes) - len(o.Outstanding) - len(o.Unverified) }
 
 // What describes the order and its reason in one line.
 func (o Order) What() string {
 	text := "erase a customer"
 	if o.Repeats > 0 {
 		text = fmt.Sprintf("erase the customer of order %d again", o.Repeats)
+	}
+	if o.Device != "" {
+		text = "erase all rows of " + o.Device
+	} else if len(o.OnlyID) > 0 {
+		text += " (devices search only for that id)"
 	}
 	if o.Model != "" {
 		text = fmt.Sprintf("recall release %d of %s", o.Version, o.Model)
@@ -78,6 +84,7 @@ func (n Outstanding) String() string {
 	why := map[string]string{
 		"":                     "no response yet",
 		audit.OutcomeCancelled: "refused by the node owner",
+		audit.OutcomeMoved:     "has moved, and its old machine may still hold the rows",
 		audit.OutcomePartial:   "partial: " + gapsText(n.Gaps),
 		audit.OutcomeLost: "the node cannot carry out the order, for example after it was restored " +
 			"from a backup; run choir privacy erase --again",

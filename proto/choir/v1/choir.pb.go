@@ -815,6 +815,138 @@ func (x *Lesson) GetEndMs() int64 {
 	return 0
 }
 
+type FinishMoveRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"` // audit.RowsDestroyed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishMoveRequest) Reset() {
+	*x = FinishMoveRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishMoveRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishMoveRequest) ProtoMessage() {}
+
+func (x *FinishMoveRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishMoveRequest.ProtoReflect.Descriptor instead.
+func (*FinishMoveRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *FinishMoveRequest) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+type FinishMoveReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishMoveReply) Reset() {
+	*x = FinishMoveReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishMoveReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishMoveReply) ProtoMessage() {}
+
+func (x *FinishMoveReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishMoveReply.ProtoReflect.Descriptor instead.
+func (*FinishMoveReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
+}
+
+type FinishMove struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`                // audit.RowsDestroyed
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishMove) Reset() {
+	*x = FinishMove{}
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishMove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishMove) ProtoMessage() {}
+
+func (x *FinishMove) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishMove.ProtoReflect.Descriptor instead.
+func (*FinishMove) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *FinishMove) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *FinishMove) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 type SucceedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"` // audit.Succeeded
@@ -825,7 +957,7 @@ type SucceedRequest struct {
 
 func (x *SucceedRequest) Reset() {
 	*x = SucceedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +969,7 @@ func (x *SucceedRequest) String() string {
 func (*SucceedRequest) ProtoMessage() {}
 
 func (x *SucceedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[12]
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +982,7 @@ func (x *SucceedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedRequest.ProtoReflect.Descriptor instead.
 func (*SucceedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{12}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SucceedRequest) GetRecord() []byte {
@@ -880,7 +1012,7 @@ type SucceedReply struct {
 
 func (x *SucceedReply) Reset() {
 	*x = SucceedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -892,7 +1024,7 @@ func (x *SucceedReply) String() string {
 func (*SucceedReply) ProtoMessage() {}
 
 func (x *SucceedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[13]
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -905,7 +1037,7 @@ func (x *SucceedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedReply.ProtoReflect.Descriptor instead.
 func (*SucceedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{13}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SucceedReply) GetSpent() []byte {
@@ -939,7 +1071,7 @@ type SucceedNode struct {
 
 func (x *SucceedNode) Reset() {
 	*x = SucceedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -951,7 +1083,7 @@ func (x *SucceedNode) String() string {
 func (*SucceedNode) ProtoMessage() {}
 
 func (x *SucceedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[14]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -964,7 +1096,7 @@ func (x *SucceedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedNode.ProtoReflect.Descriptor instead.
 func (*SucceedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{14}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SucceedNode) GetRecord() []byte {
@@ -994,7 +1126,7 @@ type EnrolRequest struct {
 
 func (x *EnrolRequest) Reset() {
 	*x = EnrolRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1138,7 @@ func (x *EnrolRequest) String() string {
 func (*EnrolRequest) ProtoMessage() {}
 
 func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1151,7 @@ func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolRequest.ProtoReflect.Descriptor instead.
 func (*EnrolRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *EnrolRequest) GetTokenId() string {
@@ -1067,7 +1199,7 @@ type EnrolReply struct {
 
 func (x *EnrolReply) Reset() {
 	*x = EnrolReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1079,7 +1211,7 @@ func (x *EnrolReply) String() string {
 func (*EnrolReply) ProtoMessage() {}
 
 func (x *EnrolReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1092,7 +1224,7 @@ func (x *EnrolReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolReply.ProtoReflect.Descriptor instead.
 func (*EnrolReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *EnrolReply) GetChain() [][]byte {
@@ -1122,7 +1254,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1266,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1279,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RenewRequest) GetName() string {
@@ -1188,7 +1320,7 @@ type MembershipRequest struct {
 
 func (x *MembershipRequest) Reset() {
 	*x = MembershipRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1332,7 @@ func (x *MembershipRequest) String() string {
 func (*MembershipRequest) ProtoMessage() {}
 
 func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1345,7 @@ func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipRequest.ProtoReflect.Descriptor instead.
 func (*MembershipRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MembershipRequest) GetChain() [][]byte {
@@ -1245,7 +1377,7 @@ type MembershipReply struct {
 
 func (x *MembershipReply) Reset() {
 	*x = MembershipReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1389,7 @@ func (x *MembershipReply) String() string {
 func (*MembershipReply) ProtoMessage() {}
 
 func (x *MembershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1402,7 @@ func (x *MembershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipReply.ProtoReflect.Descriptor instead.
 func (*MembershipReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MembershipReply) GetEnded() bool {
@@ -1304,7 +1436,7 @@ type CatchUpRequest struct {
 
 func (x *CatchUpRequest) Reset() {
 	*x = CatchUpRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1448,7 @@ func (x *CatchUpRequest) String() string {
 func (*CatchUpRequest) ProtoMessage() {}
 
 func (x *CatchUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1461,7 @@ func (x *CatchUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUpRequest.ProtoReflect.Descriptor instead.
 func (*CatchUpRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CatchUpRequest) GetRoster() uint64 {
@@ -1359,7 +1491,7 @@ type CatchUpReply struct {
 
 func (x *CatchUpReply) Reset() {
 	*x = CatchUpReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1503,7 @@ func (x *CatchUpReply) String() string {
 func (*CatchUpReply) ProtoMessage() {}
 
 func (x *CatchUpReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1516,7 @@ func (x *CatchUpReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUpReply.ProtoReflect.Descriptor instead.
 func (*CatchUpReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CatchUpReply) GetChain() []*RosterLink {
@@ -1425,7 +1557,7 @@ type RosterLink struct {
 
 func (x *RosterLink) Reset() {
 	*x = RosterLink{}
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1437,7 +1569,7 @@ func (x *RosterLink) String() string {
 func (*RosterLink) ProtoMessage() {}
 
 func (x *RosterLink) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1450,7 +1582,7 @@ func (x *RosterLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterLink.ProtoReflect.Descriptor instead.
 func (*RosterLink) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RosterLink) GetRoster() []byte {
@@ -1484,7 +1616,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1496,7 +1628,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1509,7 +1641,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *JoinRequest) GetTokenId() string {
@@ -1582,7 +1714,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1726,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1739,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JoinReply) GetApproved() bool {
@@ -1664,7 +1796,7 @@ type Signature struct {
 
 func (x *Signature) Reset() {
 	*x = Signature{}
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1808,7 @@ func (x *Signature) String() string {
 func (*Signature) ProtoMessage() {}
 
 func (x *Signature) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1821,7 @@ func (x *Signature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signature.ProtoReflect.Descriptor instead.
 func (*Signature) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Signature) GetSigner() string {
@@ -1721,7 +1853,7 @@ type EpochKey struct {
 
 func (x *EpochKey) Reset() {
 	*x = EpochKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1733,7 +1865,7 @@ func (x *EpochKey) String() string {
 func (*EpochKey) ProtoMessage() {}
 
 func (x *EpochKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1746,7 +1878,7 @@ func (x *EpochKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochKey.ProtoReflect.Descriptor instead.
 func (*EpochKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EpochKey) GetCoordinator() string {
@@ -1796,7 +1928,7 @@ type RoundKey struct {
 
 func (x *RoundKey) Reset() {
 	*x = RoundKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1940,7 @@ func (x *RoundKey) String() string {
 func (*RoundKey) ProtoMessage() {}
 
 func (x *RoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +1953,7 @@ func (x *RoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundKey.ProtoReflect.Descriptor instead.
 func (*RoundKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RoundKey) GetJob() string {
@@ -1894,7 +2026,7 @@ type PollRequest struct {
 
 func (x *PollRequest) Reset() {
 	*x = PollRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +2038,7 @@ func (x *PollRequest) String() string {
 func (*PollRequest) ProtoMessage() {}
 
 func (x *PollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +2051,7 @@ func (x *PollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollRequest.ProtoReflect.Descriptor instead.
 func (*PollRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PollRequest) GetDone() *RoundKey {
@@ -2089,7 +2221,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2101,7 +2233,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2114,7 +2246,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Progress) GetKey() *RoundKey {
@@ -2171,7 +2303,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2315,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2328,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *NodeReport) GetVersion() string {
@@ -2285,7 +2417,7 @@ type ModelReport struct {
 
 func (x *ModelReport) Reset() {
 	*x = ModelReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2429,7 @@ func (x *ModelReport) String() string {
 func (*ModelReport) ProtoMessage() {}
 
 func (x *ModelReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2442,7 @@ func (x *ModelReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReport.ProtoReflect.Descriptor instead.
 func (*ModelReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ModelReport) GetModel() string {
@@ -2385,7 +2517,7 @@ type Serving struct {
 
 func (x *Serving) Reset() {
 	*x = Serving{}
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2529,7 @@ func (x *Serving) String() string {
 func (*Serving) ProtoMessage() {}
 
 func (x *Serving) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2542,7 @@ func (x *Serving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Serving.ProtoReflect.Descriptor instead.
 func (*Serving) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Serving) GetModel() string {
@@ -2493,7 +2625,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2637,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2650,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Reason) GetCode() string {
@@ -2561,7 +2693,7 @@ type Unfit struct {
 
 func (x *Unfit) Reset() {
 	*x = Unfit{}
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2705,7 @@ func (x *Unfit) String() string {
 func (*Unfit) ProtoMessage() {}
 
 func (x *Unfit) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2586,7 +2718,7 @@ func (x *Unfit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfit.ProtoReflect.Descriptor instead.
 func (*Unfit) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Unfit) GetJob() string {
@@ -2650,7 +2782,7 @@ type Decline struct {
 
 func (x *Decline) Reset() {
 	*x = Decline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2662,7 +2794,7 @@ func (x *Decline) String() string {
 func (*Decline) ProtoMessage() {}
 
 func (x *Decline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2675,7 +2807,7 @@ func (x *Decline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decline.ProtoReflect.Descriptor instead.
 func (*Decline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Decline) GetKey() *RoundKey {
@@ -2734,7 +2866,7 @@ type TrainerFailure struct {
 
 func (x *TrainerFailure) Reset() {
 	*x = TrainerFailure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +2878,7 @@ func (x *TrainerFailure) String() string {
 func (*TrainerFailure) ProtoMessage() {}
 
 func (x *TrainerFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2891,7 @@ func (x *TrainerFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrainerFailure.ProtoReflect.Descriptor instead.
 func (*TrainerFailure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TrainerFailure) GetNode() string {
@@ -2835,7 +2967,7 @@ type PollReply struct {
 
 func (x *PollReply) Reset() {
 	*x = PollReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2847,7 +2979,7 @@ func (x *PollReply) String() string {
 func (*PollReply) ProtoMessage() {}
 
 func (x *PollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +2992,7 @@ func (x *PollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollReply.ProtoReflect.Descriptor instead.
 func (*PollReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PollReply) GetTask() *Task {
@@ -3029,7 +3161,7 @@ type Enclosure struct {
 
 func (x *Enclosure) Reset() {
 	*x = Enclosure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3041,7 +3173,7 @@ func (x *Enclosure) String() string {
 func (*Enclosure) ProtoMessage() {}
 
 func (x *Enclosure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3054,7 +3186,7 @@ func (x *Enclosure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enclosure.ProtoReflect.Descriptor instead.
 func (*Enclosure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Enclosure) GetBase() []byte {
@@ -3082,7 +3214,7 @@ type ProveHeadRequest struct {
 
 func (x *ProveHeadRequest) Reset() {
 	*x = ProveHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3094,7 +3226,7 @@ func (x *ProveHeadRequest) String() string {
 func (*ProveHeadRequest) ProtoMessage() {}
 
 func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3107,7 +3239,7 @@ func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadRequest.ProtoReflect.Descriptor instead.
 func (*ProveHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ProveHeadRequest) GetSizes() []uint64 {
@@ -3145,7 +3277,7 @@ type ProveHeadReply struct {
 
 func (x *ProveHeadReply) Reset() {
 	*x = ProveHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3289,7 @@ func (x *ProveHeadReply) String() string {
 func (*ProveHeadReply) ProtoMessage() {}
 
 func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3302,7 @@ func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadReply.ProtoReflect.Descriptor instead.
 func (*ProveHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ProveHeadReply) GetHead() []byte {
@@ -3214,7 +3346,7 @@ type LogPrefix struct {
 
 func (x *LogPrefix) Reset() {
 	*x = LogPrefix{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3226,7 +3358,7 @@ func (x *LogPrefix) String() string {
 func (*LogPrefix) ProtoMessage() {}
 
 func (x *LogPrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3239,7 +3371,7 @@ func (x *LogPrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPrefix.ProtoReflect.Descriptor instead.
 func (*LogPrefix) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *LogPrefix) GetSize() uint64 {
@@ -3275,7 +3407,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3287,7 +3419,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3300,7 +3432,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -3327,7 +3459,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3339,7 +3471,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3352,7 +3484,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -3379,7 +3511,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3523,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3536,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -3482,7 +3614,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3494,7 +3626,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3507,7 +3639,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -3723,7 +3855,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3735,7 +3867,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3748,7 +3880,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExchangeRequest) GetKey() *RoundKey {
@@ -3811,7 +3943,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3823,7 +3955,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3836,7 +3968,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExchangeReply) GetStep() Step {
@@ -3891,7 +4023,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3903,7 +4035,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3916,7 +4048,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RelayRequest) GetNode() string {
@@ -3941,7 +4073,7 @@ type RelayReply struct {
 
 func (x *RelayReply) Reset() {
 	*x = RelayReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3953,7 +4085,7 @@ func (x *RelayReply) String() string {
 func (*RelayReply) ProtoMessage() {}
 
 func (x *RelayReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3966,7 +4098,7 @@ func (x *RelayReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
 func (*RelayReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 // JobSpec describes what to train and how. A field must not be zero unless its comment gives zero a
@@ -4091,7 +4223,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4103,7 +4235,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4116,7 +4248,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *JobSpec) GetName() string {
@@ -4565,7 +4697,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4577,7 +4709,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4590,7 +4722,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -4625,7 +4757,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4637,7 +4769,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4650,7 +4782,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -4680,7 +4812,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4824,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +4837,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -4768,7 +4900,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4780,7 +4912,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4793,7 +4925,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -4853,7 +4985,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4865,7 +4997,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4878,7 +5010,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -4962,7 +5094,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4974,7 +5106,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4987,7 +5119,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -5019,7 +5151,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5031,7 +5163,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5044,7 +5176,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -5115,7 +5247,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5127,7 +5259,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5140,7 +5272,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -5176,7 +5308,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5188,7 +5320,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5201,7 +5333,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -5241,7 +5373,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5253,7 +5385,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5266,7 +5398,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -5310,7 +5442,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5322,7 +5454,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5335,7 +5467,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -5374,7 +5506,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5386,7 +5518,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5399,7 +5531,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 type ReleaseRequest struct {
@@ -5417,7 +5549,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5429,7 +5561,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5442,7 +5574,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -5520,7 +5652,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5532,7 +5664,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5545,7 +5677,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Release) GetHead() *ProveHeadReply {
@@ -5719,7 +5851,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5731,7 +5863,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5744,7 +5876,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -5801,7 +5933,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5813,7 +5945,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5826,7 +5958,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -5895,7 +6027,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5907,7 +6039,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5920,7 +6052,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Variant) GetName() string {
@@ -6008,7 +6140,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6020,7 +6152,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6033,7 +6165,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -6148,7 +6280,7 @@ type BaselineMetrics struct {
 
 func (x *BaselineMetrics) Reset() {
 	*x = BaselineMetrics{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6160,7 +6292,7 @@ func (x *BaselineMetrics) String() string {
 func (*BaselineMetrics) ProtoMessage() {}
 
 func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6173,7 +6305,7 @@ func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BaselineMetrics.ProtoReflect.Descriptor instead.
 func (*BaselineMetrics) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *BaselineMetrics) GetMetric() int64 {
@@ -6224,7 +6356,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6236,7 +6368,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6249,7 +6381,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Standing) GetMetric() *Figure {
@@ -6322,7 +6454,7 @@ type Backtest struct {
 
 func (x *Backtest) Reset() {
 	*x = Backtest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6334,7 +6466,7 @@ func (x *Backtest) String() string {
 func (*Backtest) ProtoMessage() {}
 
 func (x *Backtest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6347,7 +6479,7 @@ func (x *Backtest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backtest.ProtoReflect.Descriptor instead.
 func (*Backtest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Backtest) GetMetric() string {
@@ -6399,7 +6531,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6411,7 +6543,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6424,7 +6556,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Figure) GetKey() string {
@@ -6469,7 +6601,7 @@ type Measurement struct {
 
 func (x *Measurement) Reset() {
 	*x = Measurement{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6481,7 +6613,7 @@ func (x *Measurement) String() string {
 func (*Measurement) ProtoMessage() {}
 
 func (x *Measurement) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6494,7 +6626,7 @@ func (x *Measurement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
 func (*Measurement) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Measurement) GetTimeMs() int64 {
@@ -6547,7 +6679,7 @@ type TrafficReading struct {
 
 func (x *TrafficReading) Reset() {
 	*x = TrafficReading{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6559,7 +6691,7 @@ func (x *TrafficReading) String() string {
 func (*TrafficReading) ProtoMessage() {}
 
 func (x *TrafficReading) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6572,7 +6704,7 @@ func (x *TrafficReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
 func (*TrafficReading) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *TrafficReading) GetCoordinator() string {
@@ -6622,7 +6754,7 @@ type StepTime struct {
 
 func (x *StepTime) Reset() {
 	*x = StepTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6634,7 +6766,7 @@ func (x *StepTime) String() string {
 func (*StepTime) ProtoMessage() {}
 
 func (x *StepTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6647,7 +6779,7 @@ func (x *StepTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
 func (*StepTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *StepTime) GetStep() Step {
@@ -6677,7 +6809,7 @@ type Straggler struct {
 
 func (x *Straggler) Reset() {
 	*x = Straggler{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6689,7 +6821,7 @@ func (x *Straggler) String() string {
 func (*Straggler) ProtoMessage() {}
 
 func (x *Straggler) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6702,7 +6834,7 @@ func (x *Straggler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
 func (*Straggler) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Straggler) GetNode() string {
@@ -6748,7 +6880,7 @@ type RoundTime struct {
 
 func (x *RoundTime) Reset() {
 	*x = RoundTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6760,7 +6892,7 @@ func (x *RoundTime) String() string {
 func (*RoundTime) ProtoMessage() {}
 
 func (x *RoundTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6773,7 +6905,7 @@ func (x *RoundTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
 func (*RoundTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RoundTime) GetOpenedMs() int64 {
@@ -6829,7 +6961,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6841,7 +6973,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6854,7 +6986,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Usage) GetStartedMs() int64 {
@@ -6919,7 +7051,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6931,7 +7063,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6944,7 +7076,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -6995,7 +7127,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7007,7 +7139,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7020,7 +7152,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -7056,7 +7188,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7068,7 +7200,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7081,7 +7213,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -7108,7 +7240,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7120,7 +7252,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7133,7 +7265,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -7167,7 +7299,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7179,7 +7311,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7192,7 +7324,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -7267,7 +7399,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7279,7 +7411,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7292,7 +7424,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -7310,7 +7442,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7322,7 +7454,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7335,7 +7467,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 type ListNodesRequest struct {
@@ -7348,7 +7480,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7360,7 +7492,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7373,7 +7505,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -7400,7 +7532,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7412,7 +7544,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7425,7 +7557,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -7477,7 +7609,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7489,7 +7621,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7502,7 +7634,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -7658,7 +7790,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7670,7 +7802,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7683,7 +7815,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -7726,7 +7858,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7738,7 +7870,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7751,7 +7883,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Uptake) GetModel() string {
@@ -7823,7 +7955,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7835,7 +7967,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7848,7 +7980,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -7890,7 +8022,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7902,7 +8034,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7915,7 +8047,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -7948,7 +8080,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7960,7 +8092,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7973,7 +8105,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -7991,7 +8123,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8003,7 +8135,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8016,7 +8148,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 type RevokePersonRequest struct {
@@ -8030,7 +8162,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8042,7 +8174,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8055,7 +8187,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -8080,7 +8212,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8092,7 +8224,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8105,7 +8237,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 type ListJoinsRequest struct {
@@ -8116,7 +8248,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8128,7 +8260,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8141,7 +8273,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 type ListJoinsReply struct {
@@ -8153,7 +8285,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8165,7 +8297,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8178,7 +8310,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -8201,7 +8333,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8213,7 +8345,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8226,7 +8358,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -8275,7 +8407,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8287,7 +8419,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8300,7 +8432,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -8332,7 +8464,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8344,7 +8476,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8357,7 +8489,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -8369,7 +8501,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8381,7 +8513,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8394,7 +8526,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -8412,7 +8544,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8424,7 +8556,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8437,7 +8569,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 type ListCertificatesRequest struct {
@@ -8448,7 +8580,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8460,7 +8592,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8473,7 +8605,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 type ListCertificatesReply struct {
@@ -8491,7 +8623,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8503,7 +8635,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8516,7 +8648,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -8559,7 +8691,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8571,7 +8703,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8584,7 +8716,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -8619,7 +8751,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8631,7 +8763,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8644,7 +8776,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -8681,7 +8813,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8693,7 +8825,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8706,7 +8838,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -8752,7 +8884,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8764,7 +8896,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8777,7 +8909,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 type RenewCoordinatorRequest struct {
@@ -8789,7 +8921,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8801,7 +8933,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8814,7 +8946,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -8832,7 +8964,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8844,7 +8976,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8857,7 +8989,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 type AdmitOfficerRequest struct {
@@ -8872,7 +9004,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8884,7 +9016,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8897,7 +9029,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -8936,7 +9068,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8948,7 +9080,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8961,7 +9093,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 type ListJobsRequest struct {
@@ -8974,7 +9106,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8986,7 +9118,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8999,7 +9131,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -9026,7 +9158,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9038,7 +9170,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9051,7 +9183,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -9081,7 +9213,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9093,7 +9225,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9106,7 +9238,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -9157,7 +9289,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9169,7 +9301,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9182,7 +9314,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -9215,7 +9347,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9227,7 +9359,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9240,7 +9372,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -9258,7 +9390,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9270,7 +9402,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9283,7 +9415,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 type DeleteReleaseRequest struct {
@@ -9296,7 +9428,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9308,7 +9440,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9321,7 +9453,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -9346,7 +9478,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9358,7 +9490,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9371,7 +9503,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 type PushRequest struct {
@@ -9389,7 +9521,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9401,7 +9533,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9414,7 +9546,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -9500,7 +9632,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9512,7 +9644,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9525,7 +9657,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -9553,7 +9685,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9565,7 +9697,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9578,7 +9710,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -9612,7 +9744,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9624,7 +9756,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9637,7 +9769,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -9664,7 +9796,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9676,7 +9808,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9689,7 +9821,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -9737,7 +9869,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9749,7 +9881,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9762,7 +9894,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -9848,7 +9980,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9860,7 +9992,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9873,7 +10005,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -9914,7 +10046,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9926,7 +10058,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9939,7 +10071,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -9994,7 +10126,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10006,7 +10138,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10019,7 +10151,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *JobChange) GetKey() string {
@@ -10050,7 +10182,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10062,7 +10194,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10075,7 +10207,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -10168,7 +10300,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10180,7 +10312,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10193,7 +10325,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *JobStatus) GetName() string {
@@ -10509,7 +10641,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10521,7 +10653,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10534,7 +10666,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -10595,7 +10727,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10607,7 +10739,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10620,7 +10752,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -10763,7 +10895,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10775,7 +10907,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10788,7 +10920,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -10844,7 +10976,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10856,7 +10988,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10869,7 +11001,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -10946,7 +11078,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10958,7 +11090,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10971,7 +11103,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -11025,7 +11157,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11037,7 +11169,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11050,7 +11182,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -11185,7 +11317,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11197,7 +11329,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11210,7 +11342,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -11291,7 +11423,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11303,7 +11435,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11316,7 +11448,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 type PolicyRequest struct {
@@ -11327,7 +11459,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11339,7 +11471,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11352,7 +11484,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 type Policy struct {
@@ -11376,7 +11508,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11388,7 +11520,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11401,7 +11533,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -11469,7 +11601,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11481,7 +11613,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11494,7 +11626,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -11512,7 +11644,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11524,7 +11656,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11537,7 +11669,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 type ProposeRequest struct {
@@ -11549,7 +11681,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11561,7 +11693,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11574,7 +11706,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -11596,7 +11728,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11608,7 +11740,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11621,7 +11753,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -11671,7 +11803,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11683,7 +11815,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11696,7 +11828,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -11780,7 +11912,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11792,7 +11924,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11805,7 +11937,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -11887,7 +12019,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11899,7 +12031,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11912,7 +12044,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -12066,7 +12198,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12078,7 +12210,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12091,7 +12223,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -12146,7 +12278,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12158,7 +12290,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12171,7 +12303,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *Sighting) GetNode() string {
@@ -12311,7 +12443,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12323,7 +12455,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12336,7 +12468,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -12370,7 +12502,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12382,7 +12514,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12395,7 +12527,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -12422,7 +12554,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12434,7 +12566,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12447,7 +12579,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -12472,7 +12604,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12484,7 +12616,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12497,7 +12629,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 type CommittedReply struct {
@@ -12509,7 +12641,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12521,7 +12653,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12534,7 +12666,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -12588,6 +12720,7 @@ type Command struct {
 	//	*Command_GiveOrder
 	//	*Command_ConfirmOrders
 	//	*Command_WithdrawNode
+	//	*Command_FinishMove
 	//	*Command_RenewDevice
 	//	*Command_ExpireDevices
 	//	*Command_MoveCoordinator
@@ -12607,7 +12740,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12619,7 +12752,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12632,7 +12765,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -13000,6 +13133,15 @@ func (x *Command) GetWithdrawNode() *WithdrawNode {
 	return nil
 }
 
+func (x *Command) GetFinishMove() *FinishMove {
+	if x != nil {
+		if x, ok := x.Body.(*Command_FinishMove); ok {
+			return x.FinishMove
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRenewDevice() *RenewDevice {
 	if x != nil {
 		if x, ok := x.Body.(*Command_RenewDevice); ok {
@@ -13226,6 +13368,10 @@ type Command_WithdrawNode struct {
 	WithdrawNode *WithdrawNode `protobuf:"bytes,60,opt,name=withdraw_node,json=withdrawNode,proto3,oneof"`
 }
 
+type Command_FinishMove struct {
+	FinishMove *FinishMove `protobuf:"bytes,29,opt,name=finish_move,json=finishMove,proto3,oneof"`
+}
+
 type Command_RenewDevice struct {
 	RenewDevice *RenewDevice `protobuf:"bytes,230,opt,name=renew_device,json=renewDevice,proto3,oneof"`
 }
@@ -13324,6 +13470,8 @@ func (*Command_ConfirmOrders) isCommand_Body() {}
 
 func (*Command_WithdrawNode) isCommand_Body() {}
 
+func (*Command_FinishMove) isCommand_Body() {}
+
 func (*Command_RenewDevice) isCommand_Body() {}
 
 func (*Command_ExpireDevices) isCommand_Body() {}
@@ -13344,7 +13492,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13356,7 +13504,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13369,7 +13517,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -13389,7 +13537,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13401,7 +13549,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13414,7 +13562,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -13446,7 +13594,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13458,7 +13606,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13471,7 +13619,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Act) GetName() string {
@@ -13519,7 +13667,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13531,7 +13679,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13544,7 +13692,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -13567,7 +13715,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13579,7 +13727,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13592,7 +13740,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -13641,7 +13789,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13653,7 +13801,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13666,7 +13814,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -13699,7 +13847,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13711,7 +13859,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13724,7 +13872,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -13748,7 +13896,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13760,7 +13908,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13773,7 +13921,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *CreateToken) GetId() string {
@@ -13831,7 +13979,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13843,7 +13991,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13856,7 +14004,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -13905,7 +14053,7 @@ type RenewDevice struct {
 
 func (x *RenewDevice) Reset() {
 	*x = RenewDevice{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13917,7 +14065,7 @@ func (x *RenewDevice) String() string {
 func (*RenewDevice) ProtoMessage() {}
 
 func (x *RenewDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13930,7 +14078,7 @@ func (x *RenewDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDevice.ProtoReflect.Descriptor instead.
 func (*RenewDevice) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RenewDevice) GetName() string {
@@ -13957,7 +14105,7 @@ type ExpireDevices struct {
 
 func (x *ExpireDevices) Reset() {
 	*x = ExpireDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13969,7 +14117,7 @@ func (x *ExpireDevices) String() string {
 func (*ExpireDevices) ProtoMessage() {}
 
 func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13982,7 +14130,7 @@ func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireDevices.ProtoReflect.Descriptor instead.
 func (*ExpireDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ExpireDevices) GetTimeMs() int64 {
@@ -14014,7 +14162,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14026,7 +14174,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14039,7 +14187,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -14143,7 +14291,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14155,7 +14303,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14168,7 +14316,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Reads) GetTable() string {
@@ -14226,7 +14374,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14238,7 +14386,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14251,7 +14399,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -14303,7 +14451,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14315,7 +14463,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14328,7 +14476,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -14456,7 +14604,7 @@ type AdmitDevices struct {
 
 func (x *AdmitDevices) Reset() {
 	*x = AdmitDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14468,7 +14616,7 @@ func (x *AdmitDevices) String() string {
 func (*AdmitDevices) ProtoMessage() {}
 
 func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14481,7 +14629,7 @@ func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitDevices.ProtoReflect.Descriptor instead.
 func (*AdmitDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *AdmitDevices) GetKey() *RoundKey {
@@ -14528,7 +14676,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14540,7 +14688,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14553,7 +14701,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -14610,7 +14758,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14622,7 +14770,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14635,7 +14783,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *Share) GetNode() string {
@@ -14666,7 +14814,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14678,7 +14826,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14691,7 +14839,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -14742,7 +14890,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14754,7 +14902,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14767,7 +14915,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -14812,7 +14960,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14824,7 +14972,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14837,7 +14985,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -14883,7 +15031,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14895,7 +15043,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14908,7 +15056,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -14971,7 +15119,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14983,7 +15131,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14996,7 +15144,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *Accepted) GetNode() string {
@@ -15033,7 +15181,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15045,7 +15193,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15058,7 +15206,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -15102,7 +15250,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15114,7 +15262,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15127,7 +15275,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -15199,7 +15347,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15211,7 +15359,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15224,7 +15372,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -15353,7 +15501,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15365,7 +15513,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15378,7 +15526,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -15434,7 +15582,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15446,7 +15594,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15459,7 +15607,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -15545,7 +15693,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15557,7 +15705,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15570,7 +15718,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -15649,7 +15797,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15661,7 +15809,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15674,7 +15822,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -15721,7 +15869,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15733,7 +15881,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15746,7 +15894,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -15765,7 +15913,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15777,7 +15925,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15790,7 +15938,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -15810,7 +15958,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15822,7 +15970,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15835,7 +15983,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -15861,7 +16009,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15873,7 +16021,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15886,7 +16034,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -15906,7 +16054,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15918,7 +16066,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15931,7 +16079,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -15951,7 +16099,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15963,7 +16111,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15976,7 +16124,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -16008,7 +16156,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16020,7 +16168,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16033,7 +16181,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -16097,7 +16245,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16109,7 +16257,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16122,7 +16270,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -16165,7 +16313,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16177,7 +16325,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16190,7 +16338,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -16219,7 +16367,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16231,7 +16379,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16244,7 +16392,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -16289,7 +16437,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16301,7 +16449,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16314,7 +16462,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -16401,7 +16549,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16413,7 +16561,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16426,7 +16574,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -16476,7 +16624,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16488,7 +16636,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16501,7 +16649,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -16539,7 +16687,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16551,7 +16699,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16564,7 +16712,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *EndJob) GetJob() string {
@@ -16630,7 +16778,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16642,7 +16790,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16655,7 +16803,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -16712,7 +16860,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16724,7 +16872,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16737,7 +16885,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -16772,7 +16920,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16784,7 +16932,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16797,7 +16945,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -16826,7 +16974,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16838,7 +16986,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16851,7 +16999,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -16889,7 +17037,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16901,7 +17049,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16914,7 +17062,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -16957,7 +17105,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16969,7 +17117,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16982,7 +17130,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -17012,7 +17160,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17024,7 +17172,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17037,7 +17185,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -17074,7 +17222,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17086,7 +17234,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17099,7 +17247,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *RollBack) GetModel() string {
@@ -17143,7 +17291,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17155,7 +17303,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17168,7 +17316,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -17210,7 +17358,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17222,7 +17370,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17235,7 +17383,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -17263,7 +17411,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17275,7 +17423,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17288,7 +17436,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -17312,7 +17460,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17324,7 +17472,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17337,7 +17485,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -17368,7 +17516,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17380,7 +17528,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17393,7 +17541,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -17428,7 +17576,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17440,7 +17588,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17453,7 +17601,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -17481,7 +17629,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17493,7 +17641,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17506,7 +17654,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -17531,7 +17679,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17543,7 +17691,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17556,12 +17704,12 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 type ListOrdersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Action        string                 `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"` // return only orders with this action; empty means all
+	Action        string                 `protobuf:"bytes,1,opt,name=action,proto3" json:"action,omitempty"` // only orders with this action; "erase" includes "erase-device"
 	Model         string                 `protobuf:"bytes,2,opt,name=model,proto3" json:"model,omitempty"`   // return only recalls of this model's releases; empty means all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -17569,7 +17717,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17581,7 +17729,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17594,7 +17742,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -17615,13 +17763,14 @@ type ListOrdersReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Next          uint64                 `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`    // sequence number that the next order must have
 	Orders        []*OrderStatus         `protobuf:"bytes,2,rep,name=orders,proto3" json:"orders,omitempty"` // oldest first
+	Moves         []*MovedNode           `protobuf:"bytes,3,rep,name=moves,proto3" json:"moves,omitempty"`   // oldest first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17633,7 +17782,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17646,7 +17795,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -17663,6 +17812,74 @@ func (x *ListOrdersReply) GetOrders() []*OrderStatus {
 	return nil
 }
 
+func (x *ListOrdersReply) GetMoves() []*MovedNode {
+	if x != nil {
+		return x.Moves
+	}
+	return nil
+}
+
+// MovedNode is a node whose rows another node has taken over; see audit.Move.
+type MovedNode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Successor     string                 `protobuf:"bytes,2,opt,name=successor,proto3" json:"successor,omitempty"`
+	Outcome       string                 `protobuf:"bytes,3,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MovedNode) Reset() {
+	*x = MovedNode{}
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MovedNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MovedNode) ProtoMessage() {}
+
+func (x *MovedNode) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
+func (*MovedNode) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+}
+
+func (x *MovedNode) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *MovedNode) GetSuccessor() string {
+	if x != nil {
+		return x.Successor
+	}
+	return ""
+}
+
+func (x *MovedNode) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
 type OrderStatus struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Record []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
@@ -17676,7 +17893,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17688,7 +17905,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17701,7 +17918,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -17744,7 +17961,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17756,7 +17973,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17769,7 +17986,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -17814,7 +18031,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17826,7 +18043,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17839,7 +18056,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -17883,7 +18100,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17895,7 +18112,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17908,7 +18125,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -17942,7 +18159,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17954,7 +18171,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17967,7 +18184,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -17994,7 +18211,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18006,7 +18223,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18019,7 +18236,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -18045,7 +18262,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18057,7 +18274,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18070,7 +18287,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -18092,7 +18309,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18104,7 +18321,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18117,7 +18334,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -18137,7 +18354,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18149,7 +18366,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18162,7 +18379,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -18188,7 +18405,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18200,7 +18417,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18213,7 +18430,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -18256,7 +18473,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18268,7 +18485,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18281,7 +18498,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -18315,7 +18532,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18327,7 +18544,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18340,7 +18557,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -18407,7 +18624,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18419,7 +18636,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18432,7 +18649,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -18511,7 +18728,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18523,7 +18740,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18536,7 +18753,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -18586,7 +18803,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18598,7 +18815,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18611,7 +18828,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -18648,7 +18865,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18660,7 +18877,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18673,7 +18890,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -18717,7 +18934,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18729,7 +18946,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18742,7 +18959,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -18783,7 +19000,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18795,7 +19012,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18808,7 +19025,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *OddNode) GetNode() string {
@@ -18845,7 +19062,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18857,7 +19074,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18870,7 +19087,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -18933,7 +19150,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18945,7 +19162,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18958,7 +19175,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -18987,7 +19204,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18999,7 +19216,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19012,7 +19229,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -19048,7 +19265,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19060,7 +19277,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19073,7 +19290,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -19115,7 +19332,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19127,7 +19344,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19140,7 +19357,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -19218,7 +19435,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19230,7 +19447,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19243,7 +19460,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -19332,7 +19549,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19344,7 +19561,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19357,7 +19574,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -19403,7 +19620,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19415,7 +19632,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19428,7 +19645,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 type Overview struct {
@@ -19450,7 +19667,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19462,7 +19679,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19475,7 +19692,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *Overview) GetCluster() string {
@@ -19582,7 +19799,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19594,7 +19811,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19607,7 +19824,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -19762,7 +19979,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19774,7 +19991,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19787,7 +20004,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -19829,7 +20046,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19841,7 +20058,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19854,7 +20071,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -19895,7 +20112,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19907,7 +20124,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19920,7 +20137,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *Concern) GetKind() string {
@@ -20020,7 +20237,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05table\x18\x02 \x01(\tR\x05table\x12\x14\n" +
 	"\x05round\x18\x03 \x01(\x04R\x05round\x12\x15\n" +
-	"\x06end_ms\x18\x04 \x01(\x03R\x05endMs\":\n" +
+	"\x06end_ms\x18\x04 \x01(\x03R\x05endMs\"+\n" +
+	"\x11FinishMoveRequest\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\"\x11\n" +
+	"\x0fFinishMoveReply\"=\n" +
+	"\n" +
+	"FinishMove\x12\x16\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\":\n" +
 	"\x0eSucceedRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\"R\n" +
@@ -21043,7 +21267,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\x91\x16\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\xca\x16\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -21096,7 +21320,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"give_order\x187 \x01(\v2\x13.choir.v1.GiveOrderH\x00R\tgiveOrder\x12@\n" +
 	"\x0econfirm_orders\x188 \x01(\v2\x17.choir.v1.ConfirmOrdersH\x00R\rconfirmOrders\x12=\n" +
-	"\rwithdraw_node\x18< \x01(\v2\x16.choir.v1.WithdrawNodeH\x00R\fwithdrawNode\x12;\n" +
+	"\rwithdraw_node\x18< \x01(\v2\x16.choir.v1.WithdrawNodeH\x00R\fwithdrawNode\x127\n" +
+	"\vfinish_move\x18\x1d \x01(\v2\x14.choir.v1.FinishMoveH\x00R\n" +
+	"finishMove\x12;\n" +
 	"\frenew_device\x18\xe6\x01 \x01(\v2\x15.choir.v1.RenewDeviceH\x00R\vrenewDevice\x12A\n" +
 	"\x0eexpire_devices\x18\xe7\x01 \x01(\v2\x17.choir.v1.ExpireDevicesH\x00R\rexpireDevices\x12F\n" +
 	"\x10move_coordinator\x18\\ \x01(\v2\x19.choir.v1.MoveCoordinatorH\x00R\x0fmoveCoordinator\x12>\n" +
@@ -21450,10 +21676,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0eGiveOrderReply\"A\n" +
 	"\x11ListOrdersRequest\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x14\n" +
-	"\x05model\x18\x02 \x01(\tR\x05model\"T\n" +
+	"\x05model\x18\x02 \x01(\tR\x05model\"\x7f\n" +
 	"\x0fListOrdersReply\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\x04R\x04next\x12-\n" +
-	"\x06orders\x18\x02 \x03(\v2\x15.choir.v1.OrderStatusR\x06orders\"\x92\x01\n" +
+	"\x06orders\x18\x02 \x03(\v2\x15.choir.v1.OrderStatusR\x06orders\x12)\n" +
+	"\x05moves\x18\x03 \x03(\v2\x13.choir.v1.MovedNodeR\x05moves\"W\n" +
+	"\tMovedNode\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
+	"\tsuccessor\x18\x02 \x01(\tR\tsuccessor\x12\x18\n" +
+	"\aoutcome\x18\x03 \x01(\tR\aoutcome\"\x92\x01\n" +
 	"\vOrderStatus\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x14\n" +
 	"\x05asked\x18\x02 \x01(\rR\x05asked\x12;\n" +
@@ -21740,7 +21971,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aLineage\x128\n" +
 	"\x06Learnt\x12\x17.choir.v1.LearntRequest\x1a\x15.choir.v1.LearntReply2M\n" +
 	"\vWithdrawals\x12>\n" +
-	"\bWithdraw\x12\x19.choir.v1.WithdrawRequest\x1a\x17.choir.v1.WithdrawReply2W\n" +
+	"\bWithdraw\x12\x19.choir.v1.WithdrawRequest\x1a\x17.choir.v1.WithdrawReply2I\n" +
+	"\x05Moves\x12@\n" +
+	"\x06Finish\x12\x1b.choir.v1.FinishMoveRequest\x1a\x19.choir.v1.FinishMoveReply2W\n" +
 	"\fRestorations\x12G\n" +
 	"\vRestoration\x12\x1c.choir.v1.RestorationRequest\x1a\x1a.choir.v1.RestorationReply2F\n" +
 	"\aRosters\x12;\n" +
@@ -21775,7 +22008,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 256)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 260)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -21792,651 +22025,659 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*LearntJob)(nil),                 // 12: choir.v1.LearntJob
 	(*LearntRelease)(nil),             // 13: choir.v1.LearntRelease
 	(*Lesson)(nil),                    // 14: choir.v1.Lesson
-	(*SucceedRequest)(nil),            // 15: choir.v1.SucceedRequest
-	(*SucceedReply)(nil),              // 16: choir.v1.SucceedReply
-	(*SucceedNode)(nil),               // 17: choir.v1.SucceedNode
-	(*EnrolRequest)(nil),              // 18: choir.v1.EnrolRequest
-	(*EnrolReply)(nil),                // 19: choir.v1.EnrolReply
-	(*RenewRequest)(nil),              // 20: choir.v1.RenewRequest
-	(*MembershipRequest)(nil),         // 21: choir.v1.MembershipRequest
-	(*MembershipReply)(nil),           // 22: choir.v1.MembershipReply
-	(*CatchUpRequest)(nil),            // 23: choir.v1.CatchUpRequest
-	(*CatchUpReply)(nil),              // 24: choir.v1.CatchUpReply
-	(*RosterLink)(nil),                // 25: choir.v1.RosterLink
-	(*JoinRequest)(nil),               // 26: choir.v1.JoinRequest
-	(*JoinReply)(nil),                 // 27: choir.v1.JoinReply
-	(*Signature)(nil),                 // 28: choir.v1.Signature
-	(*EpochKey)(nil),                  // 29: choir.v1.EpochKey
-	(*RoundKey)(nil),                  // 30: choir.v1.RoundKey
-	(*PollRequest)(nil),               // 31: choir.v1.PollRequest
-	(*Progress)(nil),                  // 32: choir.v1.Progress
-	(*NodeReport)(nil),                // 33: choir.v1.NodeReport
-	(*ModelReport)(nil),               // 34: choir.v1.ModelReport
-	(*Serving)(nil),                   // 35: choir.v1.Serving
-	(*Reason)(nil),                    // 36: choir.v1.Reason
-	(*Unfit)(nil),                     // 37: choir.v1.Unfit
-	(*Decline)(nil),                   // 38: choir.v1.Decline
-	(*TrainerFailure)(nil),            // 39: choir.v1.TrainerFailure
-	(*PollReply)(nil),                 // 40: choir.v1.PollReply
-	(*Enclosure)(nil),                 // 41: choir.v1.Enclosure
-	(*ProveHeadRequest)(nil),          // 42: choir.v1.ProveHeadRequest
-	(*ProveHeadReply)(nil),            // 43: choir.v1.ProveHeadReply
-	(*LogPrefix)(nil),                 // 44: choir.v1.LogPrefix
-	(*RoundEnd)(nil),                  // 45: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 46: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 47: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 48: choir.v1.Task
-	(*ExchangeRequest)(nil),           // 49: choir.v1.ExchangeRequest
-	(*ExchangeReply)(nil),             // 50: choir.v1.ExchangeReply
-	(*RelayRequest)(nil),              // 51: choir.v1.RelayRequest
-	(*RelayReply)(nil),                // 52: choir.v1.RelayReply
-	(*JobSpec)(nil),                   // 53: choir.v1.JobSpec
-	(*Examples)(nil),                  // 54: choir.v1.Examples
-	(*LabelMatch)(nil),                // 55: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 56: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 57: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 58: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 59: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 60: choir.v1.Outcome
-	(*Receipt)(nil),                   // 61: choir.v1.Receipt
-	(*Refusal)(nil),                   // 62: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 63: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 64: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 65: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 66: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 67: choir.v1.Release
-	(*Canary)(nil),                    // 68: choir.v1.Canary
-	(*ServingSum)(nil),                // 69: choir.v1.ServingSum
-	(*Variant)(nil),                   // 70: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 71: choir.v1.EvaluationSum
-	(*BaselineMetrics)(nil),           // 72: choir.v1.BaselineMetrics
-	(*Standing)(nil),                  // 73: choir.v1.Standing
-	(*Backtest)(nil),                  // 74: choir.v1.Backtest
-	(*Figure)(nil),                    // 75: choir.v1.Figure
-	(*Measurement)(nil),               // 76: choir.v1.Measurement
-	(*TrafficReading)(nil),            // 77: choir.v1.TrafficReading
-	(*StepTime)(nil),                  // 78: choir.v1.StepTime
-	(*Straggler)(nil),                 // 79: choir.v1.Straggler
-	(*RoundTime)(nil),                 // 80: choir.v1.RoundTime
-	(*Usage)(nil),                     // 81: choir.v1.Usage
-	(*CreateTokenRequest)(nil),        // 82: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 83: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 84: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 85: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 86: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 87: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 88: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 89: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 90: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 91: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 92: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 93: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 94: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 95: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 96: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 97: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 98: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 99: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 100: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 101: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 102: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 103: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 104: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 105: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 106: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 107: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 108: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 109: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 110: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 111: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 112: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 113: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 114: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 115: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 116: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 117: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 118: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 119: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 120: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 121: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 122: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 123: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 124: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 125: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 126: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 127: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 128: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 129: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 130: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 131: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 132: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 133: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 134: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 135: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 136: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 137: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 138: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 139: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 140: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 141: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 142: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 143: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 144: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 145: choir.v1.Policy
-	(*DecideRequest)(nil),             // 146: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 147: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 148: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 149: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 150: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 151: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 152: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 153: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 154: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 155: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 156: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 157: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 158: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 159: choir.v1.CommittedReply
-	(*Command)(nil),                   // 160: choir.v1.Command
-	(*Weights)(nil),                   // 161: choir.v1.Weights
-	(*FileWeights)(nil),               // 162: choir.v1.FileWeights
-	(*Act)(nil),                       // 163: choir.v1.Act
-	(*RestoreCluster)(nil),            // 164: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 165: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 166: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 167: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 168: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 169: choir.v1.Enrol
-	(*RenewDevice)(nil),               // 170: choir.v1.RenewDevice
-	(*ExpireDevices)(nil),             // 171: choir.v1.ExpireDevices
-	(*SubmitJob)(nil),                 // 172: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 173: choir.v1.Reads
-	(*Prices)(nil),                    // 174: choir.v1.Prices
-	(*OpenRound)(nil),                 // 175: choir.v1.OpenRound
-	(*AdmitDevices)(nil),              // 176: choir.v1.AdmitDevices
-	(*FixGroups)(nil),                 // 177: choir.v1.FixGroups
-	(*Share)(nil),                     // 178: choir.v1.Share
-	(*GroupTerms)(nil),                // 179: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 180: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 181: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 182: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 183: choir.v1.Accepted
-	(*CutRound)(nil),                  // 184: choir.v1.CutRound
-	(*Charge)(nil),                    // 185: choir.v1.Charge
-	(*CloseRound)(nil),                // 186: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 187: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 188: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 189: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 190: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 191: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 192: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 193: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 194: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 195: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 196: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 197: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 198: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 199: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 200: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 201: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 202: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 203: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 204: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 205: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 206: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 207: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 208: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 209: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 210: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 211: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 212: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 213: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 214: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 215: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 216: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 217: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 218: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 219: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 220: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 221: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 222: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 223: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 224: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 225: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 226: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 227: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 228: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 229: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 230: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 231: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 232: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 233: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 234: choir.v1.RunPlan
-	(*Review)(nil),                    // 235: choir.v1.Review
-	(*ModelReview)(nil),               // 236: choir.v1.ModelReview
-	(*Moments)(nil),                   // 237: choir.v1.Moments
-	(*ColumnReview)(nil),              // 238: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 239: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 240: choir.v1.OddNode
-	(*Condition)(nil),                 // 241: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 242: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 243: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 244: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 245: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 246: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 247: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 248: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 249: choir.v1.Overview
-	(*ModelOverview)(nil),             // 250: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 251: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 252: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 253: choir.v1.Concern
-	nil,                               // 254: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 255: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 256: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 257: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 258: choir.v1.CreateToken.LabelsEntry
+	(*FinishMoveRequest)(nil),         // 15: choir.v1.FinishMoveRequest
+	(*FinishMoveReply)(nil),           // 16: choir.v1.FinishMoveReply
+	(*FinishMove)(nil),                // 17: choir.v1.FinishMove
+	(*SucceedRequest)(nil),            // 18: choir.v1.SucceedRequest
+	(*SucceedReply)(nil),              // 19: choir.v1.SucceedReply
+	(*SucceedNode)(nil),               // 20: choir.v1.SucceedNode
+	(*EnrolRequest)(nil),              // 21: choir.v1.EnrolRequest
+	(*EnrolReply)(nil),                // 22: choir.v1.EnrolReply
+	(*RenewRequest)(nil),              // 23: choir.v1.RenewRequest
+	(*MembershipRequest)(nil),         // 24: choir.v1.MembershipRequest
+	(*MembershipReply)(nil),           // 25: choir.v1.MembershipReply
+	(*CatchUpRequest)(nil),            // 26: choir.v1.CatchUpRequest
+	(*CatchUpReply)(nil),              // 27: choir.v1.CatchUpReply
+	(*RosterLink)(nil),                // 28: choir.v1.RosterLink
+	(*JoinRequest)(nil),               // 29: choir.v1.JoinRequest
+	(*JoinReply)(nil),                 // 30: choir.v1.JoinReply
+	(*Signature)(nil),                 // 31: choir.v1.Signature
+	(*EpochKey)(nil),                  // 32: choir.v1.EpochKey
+	(*RoundKey)(nil),                  // 33: choir.v1.RoundKey
+	(*PollRequest)(nil),               // 34: choir.v1.PollRequest
+	(*Progress)(nil),                  // 35: choir.v1.Progress
+	(*NodeReport)(nil),                // 36: choir.v1.NodeReport
+	(*ModelReport)(nil),               // 37: choir.v1.ModelReport
+	(*Serving)(nil),                   // 38: choir.v1.Serving
+	(*Reason)(nil),                    // 39: choir.v1.Reason
+	(*Unfit)(nil),                     // 40: choir.v1.Unfit
+	(*Decline)(nil),                   // 41: choir.v1.Decline
+	(*TrainerFailure)(nil),            // 42: choir.v1.TrainerFailure
+	(*PollReply)(nil),                 // 43: choir.v1.PollReply
+	(*Enclosure)(nil),                 // 44: choir.v1.Enclosure
+	(*ProveHeadRequest)(nil),          // 45: choir.v1.ProveHeadRequest
+	(*ProveHeadReply)(nil),            // 46: choir.v1.ProveHeadReply
+	(*LogPrefix)(nil),                 // 47: choir.v1.LogPrefix
+	(*RoundEnd)(nil),                  // 48: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 49: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 50: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 51: choir.v1.Task
+	(*ExchangeRequest)(nil),           // 52: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 53: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 54: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 55: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 56: choir.v1.JobSpec
+	(*Examples)(nil),                  // 57: choir.v1.Examples
+	(*LabelMatch)(nil),                // 58: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 59: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 60: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 61: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 62: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 63: choir.v1.Outcome
+	(*Receipt)(nil),                   // 64: choir.v1.Receipt
+	(*Refusal)(nil),                   // 65: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 66: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 67: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 68: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 69: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 70: choir.v1.Release
+	(*Canary)(nil),                    // 71: choir.v1.Canary
+	(*ServingSum)(nil),                // 72: choir.v1.ServingSum
+	(*Variant)(nil),                   // 73: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 74: choir.v1.EvaluationSum
+	(*BaselineMetrics)(nil),           // 75: choir.v1.BaselineMetrics
+	(*Standing)(nil),                  // 76: choir.v1.Standing
+	(*Backtest)(nil),                  // 77: choir.v1.Backtest
+	(*Figure)(nil),                    // 78: choir.v1.Figure
+	(*Measurement)(nil),               // 79: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 80: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 81: choir.v1.StepTime
+	(*Straggler)(nil),                 // 82: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 83: choir.v1.RoundTime
+	(*Usage)(nil),                     // 84: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 85: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 86: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 87: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 88: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 89: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 90: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 91: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 92: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 93: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 94: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 95: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 96: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 97: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 98: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 99: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 100: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 101: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 102: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 103: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 104: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 105: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 106: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 107: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 108: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 109: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 110: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 111: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 112: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 113: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 114: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 115: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 116: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 117: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 118: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 119: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 120: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 121: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 122: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 123: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 124: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 125: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 126: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 127: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 128: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 129: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 130: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 131: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 132: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 133: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 134: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 135: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 136: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 137: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 138: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 139: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 140: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 141: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 142: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 143: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 144: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 145: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 146: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 147: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 148: choir.v1.Policy
+	(*DecideRequest)(nil),             // 149: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 150: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 151: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 152: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 153: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 154: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 155: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 156: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 157: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 158: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 159: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 160: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 161: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 162: choir.v1.CommittedReply
+	(*Command)(nil),                   // 163: choir.v1.Command
+	(*Weights)(nil),                   // 164: choir.v1.Weights
+	(*FileWeights)(nil),               // 165: choir.v1.FileWeights
+	(*Act)(nil),                       // 166: choir.v1.Act
+	(*RestoreCluster)(nil),            // 167: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 168: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 169: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 170: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 171: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 172: choir.v1.Enrol
+	(*RenewDevice)(nil),               // 173: choir.v1.RenewDevice
+	(*ExpireDevices)(nil),             // 174: choir.v1.ExpireDevices
+	(*SubmitJob)(nil),                 // 175: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 176: choir.v1.Reads
+	(*Prices)(nil),                    // 177: choir.v1.Prices
+	(*OpenRound)(nil),                 // 178: choir.v1.OpenRound
+	(*AdmitDevices)(nil),              // 179: choir.v1.AdmitDevices
+	(*FixGroups)(nil),                 // 180: choir.v1.FixGroups
+	(*Share)(nil),                     // 181: choir.v1.Share
+	(*GroupTerms)(nil),                // 182: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 183: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 184: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 185: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 186: choir.v1.Accepted
+	(*CutRound)(nil),                  // 187: choir.v1.CutRound
+	(*Charge)(nil),                    // 188: choir.v1.Charge
+	(*CloseRound)(nil),                // 189: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 190: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 191: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 192: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 193: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 194: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 195: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 196: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 197: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 198: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 199: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 200: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 201: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 202: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 203: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 204: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 205: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 206: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 207: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 208: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 209: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 210: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 211: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 212: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 213: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 214: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 215: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 216: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 217: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 218: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 219: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 220: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 221: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 222: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 223: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 224: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 225: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 226: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 227: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 228: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 229: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 230: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 231: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 232: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 233: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 234: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 235: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 236: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 237: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 238: choir.v1.RunPlan
+	(*Review)(nil),                    // 239: choir.v1.Review
+	(*ModelReview)(nil),               // 240: choir.v1.ModelReview
+	(*Moments)(nil),                   // 241: choir.v1.Moments
+	(*ColumnReview)(nil),              // 242: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 243: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 244: choir.v1.OddNode
+	(*Condition)(nil),                 // 245: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 246: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 247: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 248: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 249: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 250: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 251: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 252: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 253: choir.v1.Overview
+	(*ModelOverview)(nil),             // 254: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 255: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 256: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 257: choir.v1.Concern
+	nil,                               // 258: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 259: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 260: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 261: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 262: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	53,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
-	53,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
+	56,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
+	56,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
 	13,  // 2: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
 	13,  // 3: choir.v1.LearntReply.doubtful:type_name -> choir.v1.LearntRelease
 	12,  // 4: choir.v1.LearntReply.jobs:type_name -> choir.v1.LearntJob
 	14,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	14,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
-	25,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	166, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
-	30,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	254, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
-	30,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
-	38,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
-	30,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
-	37,  // 14: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
-	32,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
-	33,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
-	35,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	241, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
-	30,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	28,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
+	169, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	33,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
+	258, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	33,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
+	41,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
+	33,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
+	40,  // 14: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
+	35,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
+	36,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
+	38,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
+	245, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	33,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
-	34,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	239, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
-	36,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
-	36,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
-	36,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
-	36,  // 26: choir.v1.Unfit.cause:type_name -> choir.v1.Reason
-	30,  // 27: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	36,  // 28: choir.v1.Decline.cause:type_name -> choir.v1.Reason
-	48,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	46,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	47,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	45,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	47,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	225, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	242, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
-	41,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
-	44,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	30,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	30,  // 39: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	37,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	243, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	39,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
+	39,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
+	39,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
+	39,  // 26: choir.v1.Unfit.cause:type_name -> choir.v1.Reason
+	33,  // 27: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	39,  // 28: choir.v1.Decline.cause:type_name -> choir.v1.Reason
+	51,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	49,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	50,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	48,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	50,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	229, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	246, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	44,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
+	47,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	33,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	33,  // 39: choir.v1.Task.key:type_name -> choir.v1.RoundKey
 	0,   // 40: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	53,  // 41: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	29,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	28,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	30,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	233, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	233, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
-	30,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	56,  // 41: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	32,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	31,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	33,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	237, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	237, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	33,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 48: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 49: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	49,  // 50: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	55,  // 51: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	54,  // 52: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	47,  // 53: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	57,  // 54: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	30,  // 55: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	60,  // 56: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	30,  // 57: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	61,  // 58: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	62,  // 59: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	28,  // 60: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	28,  // 61: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	42,  // 62: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	43,  // 63: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	70,  // 64: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	28,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	68,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	94,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	233, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	233, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	73,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
-	69,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	69,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	71,  // 73: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	75,  // 74: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	75,  // 75: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	72,  // 76: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
-	75,  // 77: choir.v1.Standing.metric:type_name -> choir.v1.Figure
-	75,  // 78: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
-	36,  // 79: choir.v1.Standing.cause:type_name -> choir.v1.Reason
-	74,  // 80: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
-	71,  // 81: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
-	77,  // 82: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	78,  // 83: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	79,  // 84: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	52,  // 50: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	58,  // 51: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	57,  // 52: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	50,  // 53: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	60,  // 54: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	33,  // 55: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	63,  // 56: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	33,  // 57: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	64,  // 58: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	65,  // 59: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	31,  // 60: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	31,  // 61: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	45,  // 62: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	46,  // 63: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	73,  // 64: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	31,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	71,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	97,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	237, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	237, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	76,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
+	72,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	72,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	74,  // 73: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	78,  // 74: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	78,  // 75: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	75,  // 76: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
+	78,  // 77: choir.v1.Standing.metric:type_name -> choir.v1.Figure
+	78,  // 78: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
+	39,  // 79: choir.v1.Standing.cause:type_name -> choir.v1.Reason
+	77,  // 80: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
+	74,  // 81: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
+	80,  // 82: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	81,  // 83: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	82,  // 84: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
 	2,   // 85: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	78,  // 86: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	79,  // 87: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	255, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	86,  // 89: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	256, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	91,  // 91: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	257, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	95,  // 93: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	33,  // 94: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	93,  // 95: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	92,  // 96: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	36,  // 97: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	93,  // 98: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	36,  // 99: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	102, // 100: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	109, // 101: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	206, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	110, // 103: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	206, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	206, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	135, // 106: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	130, // 107: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	64,  // 108: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	67,  // 109: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	53,  // 110: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	53,  // 111: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	74,  // 112: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	132, // 113: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	133, // 114: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	137, // 115: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	155, // 116: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	70,  // 117: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	136, // 118: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	234, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	235, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	240, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	53,  // 122: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	53,  // 123: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
-	132, // 124: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	39,  // 125: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	81,  // 126: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	81,  // 127: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	73,  // 128: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	36,  // 129: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	32,  // 130: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	81,  // 86: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	82,  // 87: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	259, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	89,  // 89: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	260, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	94,  // 91: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	261, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	98,  // 93: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	36,  // 94: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	96,  // 95: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	95,  // 96: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	39,  // 97: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	96,  // 98: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	39,  // 99: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	105, // 100: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	112, // 101: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	209, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	113, // 103: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	209, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	209, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	138, // 106: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	133, // 107: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	67,  // 108: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	70,  // 109: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	56,  // 110: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	56,  // 111: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	77,  // 112: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	135, // 113: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	136, // 114: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	140, // 115: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	158, // 116: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	73,  // 117: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	139, // 118: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	238, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	239, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	244, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	56,  // 122: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	56,  // 123: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	135, // 124: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	42,  // 125: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	84,  // 126: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	84,  // 127: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	76,  // 128: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	39,  // 129: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	35,  // 130: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
 	0,   // 131: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	71,  // 132: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	138, // 133: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	80,  // 134: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	74,  // 132: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	141, // 133: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	83,  // 134: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
 	2,   // 135: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	139, // 136: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	178, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	142, // 138: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	91,  // 139: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
-	30,  // 140: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	47,  // 141: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	30,  // 142: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	142, // 136: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	181, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	145, // 138: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	94,  // 139: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
+	33,  // 140: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	50,  // 141: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	33,  // 142: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
 	2,   // 143: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	155, // 144: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	155, // 145: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	154, // 146: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	153, // 147: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	151, // 148: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	244, // 149: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	39,  // 150: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	77,  // 151: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	36,  // 152: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	35,  // 153: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	32,  // 154: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	33,  // 155: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	36,  // 156: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	36,  // 157: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	28,  // 158: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	165, // 159: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	167, // 160: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	168, // 161: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	169, // 162: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	172, // 163: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	175, // 164: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	182, // 165: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	184, // 166: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	185, // 167: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	186, // 168: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	188, // 169: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	189, // 170: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	190, // 171: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	204, // 172: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	191, // 173: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	192, // 174: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	196, // 175: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	197, // 176: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	198, // 177: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	199, // 178: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	201, // 179: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	205, // 180: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	207, // 181: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	209, // 182: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	216, // 183: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	210, // 184: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	211, // 185: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	164, // 186: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	212, // 187: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	213, // 188: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	214, // 189: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	215, // 190: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	17,  // 191: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	200, // 192: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	177, // 193: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	181, // 194: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	217, // 195: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	218, // 196: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	193, // 197: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	170, // 198: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
-	171, // 199: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	208, // 200: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	176, // 201: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	161, // 202: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	163, // 203: choir.v1.Command.act:type_name -> choir.v1.Act
-	161, // 204: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	76,  // 205: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	162, // 206: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	166, // 207: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	29,  // 208: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	258, // 209: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	53,  // 210: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	174, // 211: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	232, // 212: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	173, // 213: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	74,  // 214: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	30,  // 215: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 216: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	177, // 217: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	30,  // 218: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	30,  // 219: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	179, // 220: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	178, // 221: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	30,  // 222: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	30,  // 223: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	183, // 224: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	30,  // 225: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	30,  // 226: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	30,  // 227: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	71,  // 228: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	187, // 229: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	180, // 230: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	235, // 231: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	30,  // 232: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	36,  // 233: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	30,  // 234: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	70,  // 235: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	71,  // 236: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	30,  // 237: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	232, // 238: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	234, // 239: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	202, // 240: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	203, // 241: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	36,  // 242: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	206, // 243: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	206, // 244: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	223, // 245: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	224, // 246: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	21,  // 247: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	228, // 248: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	225, // 249: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	233, // 250: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	233, // 251: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	236, // 252: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	238, // 253: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	237, // 254: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	237, // 255: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	239, // 256: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	245, // 257: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	246, // 258: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	243, // 259: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	247, // 260: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	250, // 261: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	253, // 262: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	75,  // 263: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	75,  // 264: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	251, // 265: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	252, // 266: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	73,  // 267: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	75,  // 268: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	75,  // 269: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	18,  // 270: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	20,  // 271: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	26,  // 272: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	21,  // 273: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	31,  // 274: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	56,  // 275: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	59,  // 276: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	63,  // 277: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	66,  // 278: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	49,  // 279: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	82,  // 280: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	84,  // 281: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	87,  // 282: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	89,  // 283: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	96,  // 284: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	98,  // 285: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	100, // 286: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	103, // 287: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	107, // 288: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	111, // 289: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	113, // 290: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	115, // 291: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	105, // 292: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	117, // 293: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	119, // 294: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	128, // 295: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	130, // 296: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	134, // 297: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	134, // 298: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	66,  // 299: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	63,  // 300: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	140, // 301: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	143, // 302: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	121, // 303: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	123, // 304: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	229, // 305: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	127, // 306: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	126, // 307: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	125, // 308: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	64,  // 309: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	144, // 310: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	146, // 311: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	219, // 312: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	221, // 313: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	226, // 314: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 315: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 316: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 317: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 318: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	194, // 319: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	230, // 320: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	23,  // 321: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	15,  // 322: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	42,  // 323: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	148, // 324: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	64,  // 325: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	63,  // 326: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	150, // 327: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	156, // 328: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	158, // 329: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	51,  // 330: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	248, // 331: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	19,  // 332: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	19,  // 333: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	27,  // 334: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	22,  // 335: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	40,  // 336: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	58,  // 337: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	60,  // 338: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	64,  // 339: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	67,  // 340: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	50,  // 341: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	83,  // 342: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	85,  // 343: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	88,  // 344: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	90,  // 345: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	97,  // 346: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	99,  // 347: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	101, // 348: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	104, // 349: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	108, // 350: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	112, // 351: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	114, // 352: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	116, // 353: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	106, // 354: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	118, // 355: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	120, // 356: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	129, // 357: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	131, // 358: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	135, // 359: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	135, // 360: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	67,  // 361: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	64,  // 362: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	141, // 363: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	64,  // 364: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	122, // 365: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	124, // 366: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	64,  // 367: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	67,  // 368: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	67,  // 369: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	131, // 370: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 371: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	145, // 372: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	147, // 373: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	220, // 374: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	222, // 375: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	227, // 376: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 377: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 378: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 379: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 380: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	195, // 381: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	231, // 382: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	24,  // 383: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	16,  // 384: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	43,  // 385: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	149, // 386: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	65,  // 387: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	64,  // 388: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	152, // 389: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	157, // 390: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	159, // 391: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	52,  // 392: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	249, // 393: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	332, // [332:394] is the sub-list for method output_type
-	270, // [270:332] is the sub-list for method input_type
-	270, // [270:270] is the sub-list for extension type_name
-	270, // [270:270] is the sub-list for extension extendee
-	0,   // [0:270] is the sub-list for field type_name
+	158, // 144: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	158, // 145: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	157, // 146: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	156, // 147: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	154, // 148: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	248, // 149: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	42,  // 150: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	80,  // 151: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	39,  // 152: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	38,  // 153: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	35,  // 154: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	36,  // 155: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	39,  // 156: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	39,  // 157: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	31,  // 158: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	168, // 159: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	170, // 160: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	171, // 161: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	172, // 162: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	175, // 163: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	178, // 164: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	185, // 165: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	187, // 166: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	188, // 167: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	189, // 168: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	191, // 169: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	192, // 170: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	193, // 171: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	207, // 172: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	194, // 173: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	195, // 174: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	199, // 175: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	200, // 176: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	201, // 177: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	202, // 178: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	204, // 179: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	208, // 180: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	210, // 181: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	212, // 182: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	219, // 183: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	213, // 184: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	214, // 185: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	167, // 186: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	215, // 187: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	216, // 188: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	217, // 189: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	218, // 190: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	20,  // 191: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	203, // 192: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	180, // 193: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	184, // 194: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	220, // 195: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	221, // 196: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	196, // 197: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	17,  // 198: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
+	173, // 199: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	174, // 200: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	211, // 201: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	179, // 202: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	164, // 203: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	166, // 204: choir.v1.Command.act:type_name -> choir.v1.Act
+	164, // 205: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	79,  // 206: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	165, // 207: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	169, // 208: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	32,  // 209: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	262, // 210: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	56,  // 211: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	177, // 212: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	236, // 213: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	176, // 214: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	77,  // 215: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	33,  // 216: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 217: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	180, // 218: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	33,  // 219: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	33,  // 220: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	182, // 221: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	181, // 222: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	33,  // 223: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	33,  // 224: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	186, // 225: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	33,  // 226: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	33,  // 227: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	33,  // 228: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	74,  // 229: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	190, // 230: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	183, // 231: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	239, // 232: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	33,  // 233: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	39,  // 234: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	33,  // 235: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	73,  // 236: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	74,  // 237: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	33,  // 238: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	236, // 239: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	238, // 240: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	205, // 241: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	206, // 242: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	39,  // 243: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	209, // 244: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	209, // 245: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	227, // 246: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	226, // 247: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	228, // 248: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	24,  // 249: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	232, // 250: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	229, // 251: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	237, // 252: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	237, // 253: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	240, // 254: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	242, // 255: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	241, // 256: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	241, // 257: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	243, // 258: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	249, // 259: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	250, // 260: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	247, // 261: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	251, // 262: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	254, // 263: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	257, // 264: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	78,  // 265: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	78,  // 266: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	255, // 267: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	256, // 268: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	76,  // 269: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	78,  // 270: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	78,  // 271: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	21,  // 272: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	23,  // 273: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	29,  // 274: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	24,  // 275: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	34,  // 276: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	59,  // 277: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	62,  // 278: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	66,  // 279: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	69,  // 280: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	52,  // 281: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	85,  // 282: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	87,  // 283: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	90,  // 284: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	92,  // 285: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	99,  // 286: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	101, // 287: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	103, // 288: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	106, // 289: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	110, // 290: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	114, // 291: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	116, // 292: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	118, // 293: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	108, // 294: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	120, // 295: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	122, // 296: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	131, // 297: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	133, // 298: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	137, // 299: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	137, // 300: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	69,  // 301: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	66,  // 302: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	143, // 303: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	146, // 304: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	124, // 305: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	126, // 306: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	233, // 307: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	130, // 308: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	129, // 309: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	128, // 310: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	67,  // 311: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	147, // 312: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	149, // 313: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	222, // 314: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	224, // 315: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	230, // 316: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 317: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 318: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 319: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 320: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	197, // 321: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 322: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	234, // 323: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	26,  // 324: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	18,  // 325: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	45,  // 326: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	151, // 327: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	67,  // 328: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	66,  // 329: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	153, // 330: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	159, // 331: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	161, // 332: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	54,  // 333: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	252, // 334: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	22,  // 335: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	22,  // 336: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	30,  // 337: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	25,  // 338: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	43,  // 339: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	61,  // 340: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	63,  // 341: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	67,  // 342: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	70,  // 343: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	53,  // 344: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	86,  // 345: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	88,  // 346: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	91,  // 347: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	93,  // 348: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	100, // 349: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	102, // 350: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	104, // 351: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	107, // 352: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	111, // 353: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	115, // 354: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	117, // 355: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	119, // 356: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	109, // 357: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	121, // 358: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	123, // 359: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	132, // 360: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	134, // 361: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	138, // 362: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	138, // 363: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	70,  // 364: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	67,  // 365: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	144, // 366: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	67,  // 367: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	125, // 368: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	127, // 369: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	67,  // 370: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	70,  // 371: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	70,  // 372: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	134, // 373: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 374: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	148, // 375: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	150, // 376: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	223, // 377: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	225, // 378: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	231, // 379: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 380: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 381: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 382: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 383: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	198, // 384: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 385: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	235, // 386: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	27,  // 387: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	19,  // 388: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	46,  // 389: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	152, // 390: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	68,  // 391: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	67,  // 392: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	155, // 393: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	160, // 394: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	162, // 395: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	55,  // 396: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	253, // 397: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	335, // [335:398] is the sub-list for method output_type
+	272, // [272:335] is the sub-list for method input_type
+	272, // [272:272] is the sub-list for extension type_name
+	272, // [272:272] is the sub-list for extension extendee
+	0,   // [0:272] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -22444,28 +22685,28 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[53].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[56].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[55].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[58].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[57].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[60].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[122].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[125].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[157].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[160].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -22505,6 +22746,7 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_GiveOrder)(nil),
 		(*Command_ConfirmOrders)(nil),
 		(*Command_WithdrawNode)(nil),
+		(*Command_FinishMove)(nil),
 		(*Command_RenewDevice)(nil),
 		(*Command_ExpireDevices)(nil),
 		(*Command_MoveCoordinator)(nil),
@@ -22517,9 +22759,9 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   256,
+			NumMessages:   260,
 			NumExtensions: 0,
-			NumServices:   20,
+			NumServices:   21,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

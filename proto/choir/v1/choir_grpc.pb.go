@@ -2945,6 +2945,116 @@ var Withdrawals_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Moves_Finish_FullMethodName = "/choir.v1.Moves/Finish"
+)
+
+// MovesClient is the client API for Moves service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Moves is called by the old machine of a node that has moved. It needs no client certificate,
+// because the node has signed the record and destroyed its keys.
+type MovesClient interface {
+	// Finish commits the destruction of the node's rows. It is idempotent.
+	Finish(ctx context.Context, in *FinishMoveRequest, opts ...grpc.CallOption) (*FinishMoveReply, error)
+}
+
+type movesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewMovesClient(cc grpc.ClientConnInterface) MovesClient {
+	return &movesClient{cc}
+}
+
+func (c *movesClient) Finish(ctx context.Context, in *FinishMoveRequest, opts ...grpc.CallOption) (*FinishMoveReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FinishMoveReply)
+	err := c.cc.Invoke(ctx, Moves_Finish_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// MovesServer is the server API for Moves service.
+// All implementations must embed UnimplementedMovesServer
+// for forward compatibility.
+//
+// Moves is called by the old machine of a node that has moved. It needs no client certificate,
+// because the node has signed the record and destroyed its keys.
+type MovesServer interface {
+	// Finish commits the destruction of the node's rows. It is idempotent.
+	Finish(context.Context, *FinishMoveRequest) (*FinishMoveReply, error)
+	mustEmbedUnimplementedMovesServer()
+}
+
+// UnimplementedMovesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedMovesServer struct{}
+
+func (UnimplementedMovesServer) Finish(context.Context, *FinishMoveRequest) (*FinishMoveReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Finish not implemented")
+}
+func (UnimplementedMovesServer) mustEmbedUnimplementedMovesServer() {}
+func (UnimplementedMovesServer) testEmbeddedByValue()               {}
+
+// UnsafeMovesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to MovesServer will
+// result in compilation errors.
+type UnsafeMovesServer interface {
+	mustEmbedUnimplementedMovesServer()
+}
+
+func RegisterMovesServer(s grpc.ServiceRegistrar, srv MovesServer) {
+	// If the following call panics, it indicates UnimplementedMovesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Moves_ServiceDesc, srv)
+}
+
+func _Moves_Finish_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FinishMoveRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MovesServer).Finish(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Moves_Finish_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MovesServer).Finish(ctx, req.(*FinishMoveRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Moves_ServiceDesc is the grpc.ServiceDesc for Moves service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Moves_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Moves",
+	HandlerType: (*MovesServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Finish",
+			Handler:    _Moves_Finish_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Restorations_Restoration_FullMethodName = "/choir.v1.Restorations/Restoration"
 )
 
