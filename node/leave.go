@@ -23,7 +23,7 @@ type Left = erasure.Note
 
 // Leave permanently withdraws the node from its federation, whether or not the node is running. It
 // makes [Node.Run] return, and the node cannot be started again. Afterwards, call Close and then
-// FinishLeaving. If Leave fails, it can be retried.
+// FinishLeaving. If Leave fails, it can be retried. A device first carries out its orders.
 func (n *Node) Leave(ctx context.Context, how Leaving) error {
 	if err := n.budget.succession.CheckKeep(); how.KeepRows && err != nil {
 		return err
@@ -32,6 +32,12 @@ func (n *Node) Leave(ctx context.Context, how Leaving) error {
 	// If the node is not running, its list of coordinators may be outdated. Refresh the list first.
 	if quit == nil {
 		n.member.Discover(ctx, n.client.Addresses())
+	}
+	if n.cfg.Device && quit == nil && n.visit.Load() == nil {
+		n.fetchLastOrders(ctx)
+	}
+	if err := n.checkNotWiping(); err != nil {
+		return err
 	}
 	receipt, err := n.member.Withdraw(ctx)
 	if err != nil && n.cfg.Device && !how.Force {
@@ -57,8 +63,11 @@ func (n *Node) Leave(ctx context.Context, how Leaving) error {
 			return err
 		}
 	}
-	if err := (&Left{Node: n.id.Name, KeepRows: how.KeepRows, Receipt: receipt}).Write(
-		n.cfg.Dir); err != nil {
+	left := &Left{Node: n.id.Name, KeepRows: how.KeepRows, Receipt: receipt}
+	if !how.KeepRows && n.budget.succession.Read().Succession.Successor != "" {
+		left.Destruction = n.signDestruction(n.eraser.TrainerData)
+	}
+	if err := left.Write(n.cfg.Dir); err != nil {
 		return err
 	}
 	n.deps.Log.Warn("the node has left its federation")

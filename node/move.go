@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 
 	"choir.example/internal/usererr"
 	"choir.example/node/internal/erasure"
@@ -19,7 +18,7 @@ import (
 
 // Move describes a node's move to another machine. A move has four steps, each of which can be
 // repeated after a crash: Node.BeginMove and ExportMove on the old machine, ImportMove on the new
-// one, and FinishMove on the old one. See docs/how-to/machines.md#moving-a-node.
+// one, and FinishMoveAndReport on the old one. See docs/how-to/machines.md#moving-a-node.
 // Its fields are in [choir.example/node/internal/moving.Record].
 type Move = moving.Record
 
@@ -136,26 +135,6 @@ func openForMove(cfg Config, deps Deps) (*Node, error) {
 	cfg.HTTP, cfg.GRPC, cfg.Health, cfg.Metrics = "", "", "", DefaultConfig().Metrics
 	deps.Listener, deps.Trainer = nil, TrainerConfig{}
 	return newNode(cfg, deps)
-}
-
-// FinishMove destroys the rows, models and keys of a node that has moved. code is the Move.Code
-// that its successor shows after ImportMove.
-func FinishMove(ctx context.Context, dir, code string) error {
-	m, err := moving.Read(dir)
-	if !m.IsOutgoing() {
-		return cmp.Or(err, errNotMoving)
-	}
-	if !strings.EqualFold(code, m.Code) {
-		return usererr.WithHint(errors.New("the confirmation code is wrong, so nothing was destroyed"),
-			"choir join prints the code on the machine of "+m.To+", once that node has taken over")
-	}
-	if err := (&Left{Node: m.From}).Write(dir); err != nil {
-		return err
-	}
-	if _, err := erasure.FinishLeaving(ctx, dir); err != nil {
-		return err
-	}
-	return moving.Write(dir, *m, moving.Destroyed)
 }
 
 // handleMove handles POST /v1/budget/move.

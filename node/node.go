@@ -96,6 +96,7 @@ type Node struct {
 
 	visit      atomic.Pointer[visit]              // nil unless Work is in progress
 	cancelPoll atomic.Pointer[context.CancelFunc] // interrupts the current poll
+	stopTasks  atomic.Pointer[context.CancelFunc] // ends participate
 }
 
 // New opens the directory of an enrolled node. Call Close to release its files and ports.

@@ -67,7 +67,7 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 	n.openReleases()
 	n.connectWorker()
 	n.connectAdapter()
-	if err := n.openErasure(machine); err != nil {
+	if err := n.openErasure(dataKey, machine); err != nil {
 		return err
 	}
 	return n.openMonitoring()
@@ -252,7 +252,7 @@ func (n *Node) connectAdapter() {
 // openErasure sets up the erasure and expiry of rows. It connects the eraser to every component
 // that holds data derived from rows. `machine` returns the raw system time, whereas deps.Now may
 // have been corrected.
-func (n *Node) openErasure(machine func() time.Time) error {
+func (n *Node) openErasure(dataKey *seal.Box, machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.HeldBytes("") > 0 },
 		DropState: n.trainer.StrategyState.DropAll, DropPersonal: n.dropPersonal,
@@ -260,11 +260,13 @@ func (n *Node) openErasure(machine func() time.Time) error {
 	n.erasures = &erasure.Queue{Config: n.cfg.Erasures, Rows: n.eraser, Log: n.deps.Log,
 		Confirm: n.orders.Confirm}
 	n.orders.Handlers[audit.OrderErase] = n.erasures.Enqueue
-	if n.cfg.Device {
-		n.orders.Handlers[audit.OrderErase] = n.erasures.Execute
-	}
 	if err := n.erasures.Open(n.cfg.Dir, n.box); err != nil {
 		return err
+	}
+	if n.cfg.Device {
+		n.orders.Handlers[audit.OrderErase] = n.erasures.Execute
+		n.orders.Handlers[audit.OrderEraseDevice] = n.wipeHandler(dataKey)
+		n.erasures.ConfirmFinished()
 	}
 	n.orders.Refetch(n.erasures.Has)
 	n.erasures.Incomplete.Store(n.orders.Behind() != nil)

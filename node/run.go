@@ -69,6 +69,12 @@ func (n *Node) serve(ctx context.Context, during func(context.Context) error) er
 
 // participate polls for tasks, releases and orders until ctx is cancelled.
 func (n *Node) participate(ctx context.Context) error {
+	if err := n.checkNotWiping(); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	n.stopTasks.Store(&stop)
 	defer n.startEncoderCache(ctx)()
 	defer n.env.startBackground(n, ctx)()
 	defer n.releases.Start(ctx)()
@@ -84,7 +90,7 @@ func (n *Node) participate(ctx context.Context) error {
 		return fmt.Errorf("run node %s: %w", n.id.Name, err)
 	}
 	n.env.announceShutdown(n, ctx, finished)
-	return nil
+	return n.checkNotWiping()
 }
 
 // runTasks polls for tasks and runs them until ctx is cancelled. It returns the last finished

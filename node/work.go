@@ -63,6 +63,9 @@ func (n *Node) Work(ctx context.Context) (Worked, error) {
 	w := Worked{Updates: int(v.updates.Load()), Releases: int(v.releases.Load()), Done: why == errIdle,
 		Resting: n.schedule.PauseReason()}
 	switch {
+	case n.checkNotWiping() != nil:
+		w.Done = false
+		return w, ErrReopen
 	case why == context.DeadlineExceeded && !v.answered.Load():
 		return w, membership.ErrOffline
 	case why == membership.ErrLapsed:

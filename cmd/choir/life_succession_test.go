@@ -38,7 +38,19 @@ func (l *life) succeedOldTill() bool {
 	if got := status.Spent.Standing; len(got.Holds) > 0 || !slices.Contains(got.Succeeded, old) {
 		l.failf(ruleWorks, "%s has not succeeded %s: %+v", s.name, old, got)
 	}
+	l.finishesMove(old, s.name,
+		func() { l.choir("node leave --config ./old.yaml --receipt ./old.receipt --yes") })
 	return true
+}
+
+// finishesMove checks that officers see a move as unfinished until `finish` has run.
+func (l *life) finishesMove(from, to string, finish func()) {
+	_, before, _ := l.command("privacy erasures")
+	finish()
+	_, after, _ := l.command("privacy erasures")
+	if move := from + " to " + to; !strings.Contains(before, move) || strings.Contains(after, move) {
+		l.failf(rulePrinted, "before the move from %s finished:\n%safter:\n%s", move, before, after)
+	}
 }
 
 // restoreRows backs up a shop's table, erases a customer, and replaces the table with the backup.
@@ -71,6 +83,7 @@ func (l *life) moveNode() bool {
 	export, restore := m.moveSteps(to)
 	l.must(m.runKilled(s.name, 0, export))
 	l.must(m.runKilled(to, 0, restore))
+	l.finishesMove(s.name, to, func() { m.finishMove(s.name) })
 	s.name, s.fingerprint = to, l.choir("node fingerprint --config ./%s.yaml", to)
 	l.switchOn(s)
 	for i := range l.releases {

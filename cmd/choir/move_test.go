@@ -274,6 +274,59 @@ func TestMoveCarriesErasureOrders(t *testing.T) {
 	})
 }
 
+// finishMove runs choir node move --finish, and returns its JSON output.
+func (m *removal) finishMove(from string) string {
+	move, err := node.ReadMove(m.path(from))
+	m.must(err)
+	return m.choir("node move --config ./%s.yaml --finish %s -o json", from, move.Code)
+}
+
+func TestMovedNodesAreOutstandingUntilTheyFinish(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	moveShop(t, "erasures: {delay: 5m}", func(m *removal, n1 *lifeShop) {
+		m.capAt(3)
+		m.on(n1, true, "", "data drop visits --yes")
+		m.addCustomers(n1)
+		pending := m.order("anna", "--all-nodes")
+		time.Sleep(30 * time.Second)
+		m.move(m.move(n1, "n2"), "n3")
+		later := m.order("ben", "--all-nodes")
+		m.wantOutstanding(later, "n1:moved n2:moved n3:")
+
+		m.stopCoordinator()
+		m.wantText(m.finishMove("n2"), `"recorded":false`)
+		for _, name := range []string{"store.db", "tables", "keys", "identity"} {
+			if _, err := os.Stat(m.path("n2/" + name)); err == nil {
+				m.failf(ruleWorks, "n2 still has %s", name)
+			}
+		}
+		m.startCoordinator(nil)
+		m.wantOutstanding(later, "n1:moved n2:moved n3:")
+		for range 2 {
+			m.wantText(m.finishMove("n2"), `"recorded":true`)
+		}
+		m.wantOutstanding(pending, "n1:moved n3:inherited")
+		time.Sleep(16 * time.Minute)
+		m.wantOutstanding(later, "n1:moved")
+
+		list := func() string {
+			out, notes, _ := m.command("privacy erasures --all")
+			return out + notes
+		}
+		m.wantText(list(), "Unfinished moves: n1 to n3.")
+		_, refusal, _ := m.command("privacy close n3 --reason lost --context ./olga")
+		m.wantText(refusal, "still a member")
+		m.choir("privacy close n1 --reason lost --context ./olga")
+		m.wantText(m.choir("privacy erasures"), "no open erasure orders")
+		m.wantText(list(), "2 of 3 (unverified: n1)")
+		m.finishMove("n1")
+		if text := list(); strings.Count(text, "3 of 3") != 2 || strings.Contains(text, "n1") {
+			m.failf(ruleWorks, "after all moves have finished:\n%s", text)
+		}
+	})
+}
+
 func TestMoveNamesTheRegroupingThatRestoresReleases(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -340,5 +393,17 @@ func TestMovedRowsAreNotUnseenAndModelsStayBehind(t *testing.T) {
 			m.failf(ruleWorks, "the live metrics are %+v; want only the 200 new rows\n%s", live,
 				m.choir("job show j"))
 		}
+	})
+}
+
+func TestRetiredNodeFinishesItsMoveByLeaving(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
+		n1.stop()
+		m.choir("data backup ./rows --config ./n1.yaml --passphrase-file ./pass --yes --successor n2")
+		m.on(m.machine("n2"), true, "", "data restore ./rows")
+		m.finishesMove("n1", "n2",
+			func() { m.choir("node leave --config ./n1.yaml --receipt ./n1.receipt --yes") })
 	})
 }

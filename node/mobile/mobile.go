@@ -208,7 +208,7 @@ func (n *Node) Leave() error {
 	return n.exclusively(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), networkTimeout)
 		defer cancel()
-		err := n.with(func(in *instance) error {
+		err := n.withOrders(func(in *instance) error {
 			if in.node == nil {
 				return nil
 			}

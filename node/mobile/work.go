@@ -35,9 +35,12 @@ func (n *Node) Work(seconds int) (string, error) {
 	}
 	defer n.turns.working.Done()
 	var worked node.Worked
-	err = n.with(func(in *instance) (err error) {
-		if err = in.checkEnrolled(); err == nil {
+	err = n.withOrders(func(in *instance) (err error) {
+		if err = in.checkEnrolled(); err == nil && ctx.Err() == nil {
+			before := worked
 			worked, err = in.node.Work(ctx)
+			worked.Updates += before.Updates
+			worked.Releases += before.Releases
 		}
 		return err
 	})
@@ -49,6 +52,19 @@ func (n *Node) Work(seconds int) (string, error) {
 	}
 	text, err := json.Marshal(worked)
 	return string(text), err
+}
+
+// withOrders is like `with`, for a call that fetches orders. After an order to erase the device, it
+// reopens the directory, which destroys the rows, and calls f again to send the confirmation.
+func (n *Node) withOrders(f func(*instance) error) error {
+	for {
+		if err := n.with(f); !errors.Is(err, node.ErrReopen) {
+			return err
+		}
+		if err := n.reopen(unchanged); err != nil {
+			return err
+		}
+	}
 }
 
 // turns keeps Work apart from the calls that replace the node's instance.

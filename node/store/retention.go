@@ -54,6 +54,12 @@ func (t *Tables) Erase(ctx context.Context, o *Owned) error {
 	return err
 }
 
+// BlockEarlierRows records a tombstone that applies to all rows, whoever owns them. It is meant for
+// a device whose tables are about to be dropped, and destroys nothing.
+func (t *Tables) BlockEarlierRows(ctx context.Context) error {
+	return t.node().BlockEarlierRows(ctx)
+}
+
 // Erasing reports whether any erasure is unfinished.
 func (t *Tables) Erasing() bool { return len(t.policy.Tombstones().Orders()) > 0 }
 

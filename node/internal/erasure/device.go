@@ -3,9 +3,11 @@ package erasure
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"choir.example/internal/platform/pause"
+	"choir.example/node/store"
 	"choir.example/privacy/audit"
 )
 
@@ -29,3 +31,30 @@ func (q *Queue) Execute(
 	}
 	return "", errors.Join(failed, q.confirm(true))
 }
+
+// Wipe handles an order to erase the whole device. Unless it has handled the order before, it calls
+// `begin`, which must call BeginWipe. The order is confirmed only after the node has been reopened;
+// see ConfirmFinished. For trainerData, see Eraser.TrainerData.
+func (q *Queue) Wipe(
+	ctx context.Context, o *audit.Order, trainerData bool, begin func() error,
+) error {
+	answered := false
+	err := q.change(func(b *queueState) error {
+		answered = slices.ContainsFunc(b.Answers,
+			func(a signedOutcome) bool { return a.Number == o.Number })
+		if answered || b.find(o.Number) != nil {
+			return nil
+		}
+		e := entry{Number: o.Number, awaitsWipe: true}
+		e.finish(&store.Owned{TrainerData: trainerData}, nil, b.Ran)
+		b.Entries = append(b.Entries, e)
+		return begin()
+	})
+	if answered {
+		_, err = q.Enqueue(ctx, o, nil) // repeats the answer
+	}
+	return errors.Join(err, q.confirm(true))
+}
+
+// ConfirmFinished confirms the orders that a device carried out before or while it was opened.
+func (q *Queue) ConfirmFinished() { q.logError(context.Background(), q.confirm(true)) }

@@ -33,6 +33,15 @@ type Note struct {
 	// the federation. It is empty if the node left without contacting them.
 	Receipt  []byte `json:"receipt,omitempty"`
 	Finished bool   `json:"finished"` // true once the node's files are destroyed
+	// Destruction is set if the node has moved. It may be sent only once Finished is true.
+	Destruction *Destruction `json:"destruction,omitempty"`
+}
+
+// Destruction holds what a moved node needs to report its destruction without its keys.
+type Destruction struct {
+	Record    []byte   `json:"record"`    // an encoded audit.RowsDestroyed
+	Root      []byte   `json:"root"`      // the root certificate
+	Addresses []string `json:"addresses"` // of the coordinators
 }
 
 // ReadNote reads the Note in dir. It returns nil if no node in dir has left its federation.

@@ -265,7 +265,7 @@ func (q *Queue) hide(ctx context.Context) error {
 func (q *Queue) confirm(all bool) (failed error) {
 	err := q.change(func(b *queueState) error {
 		for i := range b.Entries {
-			if e := &b.Entries[i]; e.Outcome != "" && (all || e.Answer <= b.Ran) {
+			if e := &b.Entries[i]; e.Outcome != "" && !e.awaitsWipe && (all || e.Answer <= b.Ran) {
 				if err := q.Confirm(e.Number, e.Outcome, e.Gaps); err != nil {
 					failed = cmp.Or(failed, err)
 				} else {

@@ -55,6 +55,9 @@ type entry struct {
 	Answer  time.Duration // earliest node uptime at which the confirmation may be signed
 
 	failure string // why the last attempt to destroy the rows failed
+	// awaitsWipe withholds the confirmation. It is not saved, because a node finishes any wipe before
+	// it loads its queue.
+	awaitsWipe bool
 }
 
 func (e entry) isPending() bool { return e.Owner != "" }

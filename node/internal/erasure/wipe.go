@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/osfile"
@@ -33,10 +34,16 @@ func BeginWipe(dir string, dataKey *seal.Box, tables *store.Tables) error {
 	return sealedfile.In(dir, wipeFile, dataKey.Sub(wipeFile)).WriteJSON(declared)
 }
 
+// IsWiping reports whether a wipe has begun and is not finished.
+func IsWiping(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, wipeFile))
+	return !errors.Is(err, os.ErrNotExist)
+}
+
 // FinishWipe carries out a wipe if one has begun. Nothing else may be using the tables.
 func FinishWipe(dir string, dataKey *seal.Box, tables *store.Tables, log *slog.Logger) error {
 	file := sealedfile.In(dir, wipeFile, dataKey.Sub(wipeFile))
-	if _, err := os.Stat(file.Path); errors.Is(err, os.ErrNotExist) {
+	if !IsWiping(dir) {
 		return nil
 	}
 	var declared []*schemas.Schema

@@ -252,6 +252,9 @@ func (f File) Deps(t *cli.Terminal, log *slog.Logger, version cli.Version) (node
 	deps := node.Deps{Trainer: f.Trainer, Log: log, Dial: daemon.DialViaProxy, Now: clock.Now,
 		Rand: rand.Reader, Keys: daemon.NewKeyring(t, f.UnsealKeys).Open, Version: string(version),
 		KeepTables: f.KeepTables}
+	if t.Dial != nil {
+		deps.Dial = t.Dial
+	}
 	if f.Replies == "" {
 		return deps, nil
 	}

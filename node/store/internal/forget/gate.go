@@ -10,8 +10,9 @@ import (
 type Matcher struct {
 	owners Owners
 	times  Times
-	// sets holds the tombstones, grouped by HMAC secret. It is empty if no row can match.
+	// sets holds the tombstones, grouped by HMAC secret. It is empty if no owner can match.
 	sets []markedSet
+	all  *Tombstone // applies to every row; nil unless the whole device was erased
 }
 
 type markedSet struct {
@@ -22,6 +23,9 @@ type markedSet struct {
 // NewMatcher returns a Matcher that checks rows of the schema s against ts.
 func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
 	m := &Matcher{owners: OwnersOf(s), times: TimesOf(s)}
+	if t, ok := ts.Find(Person{everyone}); ok {
+		m.all = &t
+	}
 	if len(m.owners) == 0 {
 		return m
 	}
@@ -36,14 +40,17 @@ func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
 	return m
 }
 
-// Idle reports whether the Matcher can never match a row, because there are no active tombstones or
-// the schema has no owner column.
-func (m *Matcher) Idle() bool { return len(m.sets) == 0 }
+// Idle reports whether the Matcher can never match a row, because no active tombstone applies to
+// the schema.
+func (m *Matcher) Idle() bool { return len(m.sets) == 0 && m.all == nil }
 
 // of iterates over the tombstones of a row's owners. It skips tombstones in the state Lifted, which
 // no longer block any rows.
 func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	return func(yield func(Tombstone) bool) {
+		if m.all != nil && !yield(*m.all) {
+			return
+		}
 		for _, set := range m.sets {
 			for hash := range m.owners.of(row) {
 				if t, has := set.stones[set.marks.of(hash)]; has && t.State != Lifted && !yield(t) {

@@ -129,6 +129,15 @@ func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombsto
 	return next
 }
 
+// everyone is the owner hash of a tombstone that applies to all rows. No id has such a high hash.
+const everyone = 1 << 62
+
+// BlockEveryone is like Order followed by Finish, for a tombstone that applies to all rows.
+func (ts Tombstones) BlockEveryone(now, latest int64, random []byte) Tombstones {
+	next := ts.Order(Person{everyone}, now, latest, random)
+	return next.Finish(next.where(func(s secret, m mark, t Tombstone) bool { return t != ts[s][m] }))
+}
+
 // Lift allows rows of an erased person to be imported again. It returns a copy of ts in which that
 // person's tombstones are relaxed to the state `to`, which must be [Dated] or [Lifted]. Tombstones
 // of unfinished erasures are not changed.

@@ -131,3 +131,18 @@ func (n Node) EraseOwnerless(ctx context.Context) error {
 		return err
 	})
 }
+
+// BlockEarlierRows stores a tombstone for everyone, which covers the times of all readable rows.
+func (n Node) BlockEarlierRows(ctx context.Context) error {
+	now, latest := n.Policy.Now().Unix(), int64(0)
+	tables, _ := n.open() // damage must not prevent the erasure
+	for _, t := range tables {
+		_ = t.Pass(context.WithoutCancel(ctx), func(pass *table.RowPass) error {
+			times := forget.TimesOf(pass.Schema())
+			return pass.Scan(func(_ *engine.Block, row schemas.Row, m *engine.Meta) {
+				latest = max(latest, times.Latest(row, m.Arrived, now))
+			})
+		})
+	}
+	return n.Policy.BlockEveryone(latest)
+}

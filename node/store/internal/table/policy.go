@@ -121,6 +121,13 @@ func (p *Policy) OrderErasure(who forget.Person, latest int64) error {
 	})
 }
 
+// BlockEveryone stores the tombstone of a finished erasure of all rows.
+func (p *Policy) BlockEveryone(latest int64) error {
+	return p.UpdateTombstones(func(ts forget.Tombstones) forget.Tombstones {
+		return ts.BlockEveryone(p.Now().Unix(), latest, p.box.NewKey())
+	})
+}
+
 // Now returns the arrival time for new rows. This is the current time, but never earlier than the
 // latest time that the node trusts (see forget.Clock). Without this lower bound, rows that arrive
 // before the machine has set its clock would later look old.

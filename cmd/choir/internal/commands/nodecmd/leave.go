@@ -60,6 +60,10 @@ func (c *leaveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"destroyed: %w",
 			err), "run the command again")
 	}
+	deps, _ := file.Deps(t, nil, "") // only the unused replies can fail
+	if err := node.ReportDestruction(ctx, left, deps); err != nil {
+		fmt.Fprintf(t.Err, "choir: warning: %v\n", err)
+	}
 	return c.writeReceipt(t, left)
 }
 

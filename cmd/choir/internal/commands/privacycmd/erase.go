@@ -31,6 +31,7 @@ type eraseCommand struct {
 	cli.OutputFlag
 	Owner     string        `xor:"id" required:"" help:"The customer's id. It ends up in your shell history; use --owner-file to avoid that." placeholder:"ID"`
 	OwnerFile string        `xor:"id" required:"" help:"File that contains the customer's id; - reads standard input." placeholder:"FILE"`
+	Device    string        `xor:"id" required:"" help:"Destroy all rows of this device, whatever their customer id." placeholder:"NAME"`
 	Nodes     []string      `help:"The nodes on which this id identifies the customer." placeholder:"NAME" identifier:""`
 	AllNodes  bool          `help:"Send the order to all current nodes except devices. Use this only if the id identifies the same customer on each."`
 	Again     uint64        `help:"Number of an earlier order to repeat for the same customer. The new order goes to the nodes that have not completed the earlier one, and their confirmations close both orders." placeholder:"ORDER"`
@@ -52,6 +53,9 @@ The audit log never contains the id. However, it records each node's weight in u
 differential privacy, which can reveal which node had the customer. The command warns about this
 first.
 
+--device makes one device destroy all its rows without a delay, and reject earlier rows from then
+on. A device in --nodes searches only for the given id, which its app may not use.
+
 --again repeats an order, for example for the successor of a named node. You must pass the id again:
 the coordinators no longer have it, and choir cannot check that it is the same id.
 
@@ -61,8 +65,14 @@ docs/how-to/retention.md.
 Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-88 --context olga`
 }
 
+const erasureLimits = "erasure does not change any federated model; for that, use choir model " +
+	"recall and retrain\n" + oversight.CopiesNote
+
 // Run orders an erasure.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.Device != "" {
+		return c.eraseDevice(ctx, t)
+	}
 	if c.Again > 0 && c.AllNodes {
 		return usererr.Usage("--again cannot be used with --all-nodes: a repeated order applies only "+
 			"to the nodes that have not completed the original order",
@@ -92,6 +102,10 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := warnAboutExactWeights(ctx, t, o.Federation); err != nil {
 		return err
 	}
+	if slices.ContainsFunc(order.Nodes, device.IsName) {
+		fmt.Fprintln(t.Err, "warning: a device searches only for this id, and confirms even if its app "+
+			"uses another; to erase all its rows, use --device NAME")
+	}
 	if c.DryRun {
 		return c.PrintResult(t, t.Out, map[string]any{"nodes": order.Nodes, "dry_run": true},
 			"this would order %s to erase the customer: %s\nno order was issued",
@@ -100,8 +114,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := o.SubmitOrder(ctx, order, secret); err != nil {
 		return err
 	}
-	fmt.Fprintln(t.Err, "erasure does not change any federated model; for that, use choir model "+
-		"recall and retrain")
+	fmt.Fprintln(t.Err, erasureLimits)
 	if c.Wait > 0 {
 		return c.awaitConfirmations(ctx, t, o.Federation, order)
 	}
@@ -206,7 +219,7 @@ func (c *eraseCommand) repeatedOrder(ctx context.Context, f *client.Federation) 
 		}
 		named := len(c.Nodes) > 0
 		for _, n := range status.Outstanding {
-			if !named && !n.Revoked {
+			if !named && !n.Revoked && n.Outcome != audit.OutcomeUnverified {
 				c.Nodes = append(c.Nodes, n.Name)
 			}
 		}
@@ -246,7 +259,7 @@ func (c *eraseCommand) targetNodes(ctx context.Context, f *client.Federation) ([
 	}
 	if len(members) == 0 {
 		return nil, usererr.WithHint(errors.New("the federation has no nodes that --all-nodes covers"),
-			"to reach a device, name it with --nodes")
+			"to reach a device, name it with --device")
 	}
 	return slices.Compact(slices.Sorted(slices.Values(members))), nil
 }

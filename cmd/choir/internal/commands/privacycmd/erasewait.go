@@ -67,7 +67,9 @@ func fetchConfirmations(
 // response is not "done". A missing response is not an error, because a node waits for a while
 // before it erases, to let its owner cancel the order.
 func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) error {
-	done, failed := slices.Clone(o.Nodes), 0
+	done := slices.DeleteFunc(slices.Clone(o.Nodes),
+		func(name string) bool { return slices.Contains(o.Unverified, name) })
+	failed := len(o.Unverified)
 	for _, n := range o.Outstanding {
 		done = slices.DeleteFunc(done, func(name string) bool { return name == n.Node })
 		if n.Outcome != "" {
@@ -76,6 +78,12 @@ func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) er
 	}
 	object := map[string]any{"order": o.Number, "nodes": o.Nodes, "done": done,
 		"outstanding": o.Outstanding}
+	if len(o.Unverified) > 0 {
+		object["unverified"] = o.Unverified
+	}
+	if len(o.OnlyID) > 0 {
+		object["only_id_searched"] = o.OnlyID
+	}
 	older := ""
 	if len(o.Unchecked) > 0 {
 		object["unchecked"] = o.Unchecked
@@ -87,6 +95,7 @@ func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) er
 		cmp.Or(oversight.JoinFirst(done, view.MaxNamedNodes), "none"),
 		cmp.Or(oversight.JoinFirst(o.Outstanding, view.MaxNamedNodes), "none"), older)
 	printAdvice(t, o)
+	printCaveats(t, nil, o)
 	if err != nil || failed == 0 {
 		return err
 	}

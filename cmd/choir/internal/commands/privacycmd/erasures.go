@@ -18,7 +18,7 @@ import (
 // erasuresCommand is `choir privacy erasures`.
 type erasuresCommand struct {
 	client.ListFlags
-	All bool `help:"Also list completed erasures."`
+	All bool `help:"Also list completed and closed erasures."`
 }
 
 // Help returns the detailed text for --help.
@@ -26,6 +26,7 @@ func (erasuresCommand) Help() string {
 	return `Lists the erasures that officers have ordered, with the nodes that have not signed "done"
 and the reasons. A node confirms only after its owner's cancellation delay. -o json lists all
 outstanding nodes. To repeat an order for those nodes, run choir privacy erase --again ORDER.
+The command also names unfinished moves, and nodes that were closed as unverified.
 
 Example: choir privacy erasures`
 }
@@ -40,6 +41,7 @@ type erasureStatus struct {
 	Repeats     uint64                  `json:"repeats,omitempty"`
 	Nodes       []string                `json:"nodes"` // nodes named in the order
 	Outstanding []oversight.Outstanding `json:"outstanding"`
+	oversight.Coverage
 	// Unchecked lists the nodes that confirmed the erasure under the weaker rules of an older
 	// version. Those rules check only that every table has an owner column.
 	Unchecked []string `json:"unchecked,omitempty"`
@@ -56,7 +58,7 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return client.Explain(err)
 	}
 	all, older := []erasureStatus{}, 0
-	var listed []oversight.Order
+	var listed, every []oversight.Order
 	tab := cli.NewTable("ORDER", "TIME", "OFFICER", "REASON", "DONE", "OUTSTANDING")
 	for _, status := range reply.Orders {
 		record, _ := audit.Decode(status.Record)
@@ -66,14 +68,16 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 				"coordinator")
 		}
 		p := orderProgress(o, status)
+		every = append(every, p)
 		if !c.All && len(p.Outstanding) == 0 {
 			older += min(len(p.Unchecked), 1)
 			continue
 		}
 		e := erasureStatus{o.Number, o.By, time.UnixMilli(o.TimeMS).UTC(), o.Reason, o.Repeats,
-			o.Nodes, p.Outstanding, p.Unchecked}
+			o.Nodes, p.Outstanding, p.Coverage, p.Unchecked}
 		all, listed = append(all, e), append(listed, p)
-		done := fmt.Sprintf("%d of %d", int(status.Asked)-len(p.Outstanding), status.Asked)
+		done := fmt.Sprintf("%d of %d%s", int(status.Asked)-len(status.Outstanding), status.Asked,
+			describeCoverage(p.Coverage))
 		if len(p.Unchecked) > 0 {
 			done += " (by the older rules: " + oversight.JoinFirst(p.Unchecked, view.MaxNamedNodes) + ")"
 		}
@@ -92,7 +96,33 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if older > 0 {
 		fmt.Fprintln(t.Err, oversight.DescribeLegacyErasures(older))
 	}
+	printCaveats(t, reply.Moves, every...)
+	if len(every) > 0 {
+		fmt.Fprintln(t.Err, oversight.CopiesNote)
+	}
 	return err
+}
+
+func describeCoverage(c oversight.Coverage) (text string) {
+	if c.Device != "" {
+		text = " (whole device)"
+	} else if len(c.OnlyID) > 0 {
+		text = " (devices: only that id)"
+	}
+	if len(c.Unverified) > 0 {
+		text += " (unverified: " + oversight.JoinFirst(c.Unverified, view.MaxNamedNodes) + ")"
+	}
+	return text
+}
+
+func printCaveats(t *cli.Terminal, moved []*choirv1.MovedNode, orders ...oversight.Order) {
+	var moves audit.Moves
+	for _, m := range moved {
+		moves = append(moves, audit.Move{Node: m.Name, Successor: m.Successor, Outcome: m.Outcome})
+	}
+	for _, line := range oversight.Caveats(moves, orders...) {
+		fmt.Fprintln(t.Err, line)
+	}
 }
 
 // awaitsResponse reports whether any current member has not yet responded to the order.
@@ -110,7 +140,7 @@ func orderProgress(o *audit.Order, status *choirv1.OrderStatus) oversight.Order 
 			oversight.Outstanding{Node: n.Name, Outcome: n.Outcome, Revoked: n.Revoked, Gaps: n.Gaps})
 	}
 	return oversight.Order{Number: o.Number, Nodes: o.Nodes, Outstanding: open,
-		Unchecked: oversight.Unchecked(o.Nodes, status.Checked, open)}
+		Unchecked: oversight.Unchecked(o.Nodes, status.Checked, open)}.WithCoverage(o)
 }
 
 func printAdvice(t *cli.Terminal, orders ...oversight.Order) {

@@ -9,6 +9,7 @@ type Command struct {
 	Plan    planCommand    `cmd:"" help:"Chart a job's model quality at several epsilons."`
 	Audit   auditCommand   `cmd:"" help:"Attack a private training run to get a lower bound on its epsilon."`
 
-	Erase    eraseCommand    `cmd:"" help:"Order nodes to erase a customer (officers only)."`
+	Erase    eraseCommand    `cmd:"" help:"Order nodes to erase a customer or a device (officers only)."`
 	Erasures erasuresCommand `cmd:"" help:"List erasure orders and the nodes that have not completed them."`
+	Close    closeCommand    `cmd:"" help:"Close the erasures of a lost machine or departed device as unverified (officers only)."`
 }

@@ -34,7 +34,7 @@ type MoveCommand struct {
 	Out        string `help:"The move file. Default: NAME.move." placeholder:"FILE"`
 	Passphrase string `name:"passphrase-file" help:"File (mode 0600) whose first line encrypts the move file. Default: print a random passphrase." placeholder:"FILE"`
 	TrustLog   bool   `help:"With --to: replace a successor that was lost, and take the spent privacy budget from the audit log."`
-	Finish     string `help:"Destroy the old rows, models and keys. CODE is printed by choir join on the new machine." placeholder:"CODE"`
+	Finish     string `help:"Destroy the old rows, models and keys, and tell the coordinators. CODE is printed by choir join on the new machine." placeholder:"CODE"`
 	Yes        bool   `help:"Do not ask for confirmation."`
 }
 
@@ -207,7 +207,13 @@ func (c *MoveCommand) printInstructions(t *cli.Terminal, m *node.Move, lock seal
 }
 
 func (c *MoveCommand) finish(ctx context.Context, t *cli.Terminal, file localnode.File) error {
-	if err := node.FinishMove(ctx, file.Dir, c.Finish); err != nil {
+	deps, _ := file.Deps(t, slog.New(slog.DiscardHandler), "") // only the unused replies can fail
+	err := node.FinishMoveAndReport(ctx, file.Config(), deps, c.Finish)
+	recorded, text := err == nil, ", and the audit log records that"
+	if errors.Is(err, node.ErrMoveNotRecorded) {
+		text = ""
+		fmt.Fprintf(t.Err, "choir: warning: %v\n", err)
+	} else if err != nil {
 		return err
 	}
 	if h, _ := readMoveHeader(c.Out); h.From == file.Name {
@@ -215,7 +221,9 @@ func (c *MoveCommand) finish(ctx context.Context, t *cli.Terminal, file localnod
 			return err
 		}
 	}
-	fmt.Fprintln(t.Err, "data files, backups and other copies of the move file still contain the rows")
-	return c.PrintResult(t, t.Out, map[string]any{"node": file.Name, "successor": file.MovedTo()},
-		"the rows, models and keys of node %s were destroyed on this machine", file.Name)
+	fmt.Fprintln(t.Err, "data files, backups and other copies of the move file still contain the "+
+		"rows; no confirmation covers them")
+	return c.PrintResult(t, t.Out,
+		map[string]any{"node": file.Name, "successor": file.MovedTo(), "recorded": recorded},
+		"the rows, models and keys of node %s were destroyed on this machine%s", file.Name, text)
 }
