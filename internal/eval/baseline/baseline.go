@@ -50,14 +50,17 @@ func Measure(s *schemas.Schema, e *model.Evaluation, scalars []int64) Metrics {
 		}
 		b.Groups = min(c.header[atGroups], e.Examples)
 	}
+	// The baseline also misses the rows whose class or item is not listed.
+	listed := min(total(c.labels), e.Examples)
 	switch kind := s.LabelColumn().Kind; kind {
 	case schemas.Boolean:
 		b.setFrequencies([]int64{total(e.Negatives), total(e.Positives)}, c.classGroups)
 		b.Metric = 500_000 // a constant score ranks no pair of rows
 	case schemas.Category:
 		b.setFrequencies(c.labels, c.classGroups)
+		b.Metric = b.Metric * listed / e.Examples
 	case schemas.ID:
-		b.Metric = max(ndcg(c.ranks, e.Examples), pooledPopularity(c.labels))
+		b.Metric = max(ndcg(c.ranks, e.Examples), pooledPopularity(c.labels)*listed/e.Examples)
 	default:
 		regression := task.ByKind(kind).(interface{ LabelDeviation(*model.Evaluation) int64 })
 		b.Metric = regression.LabelDeviation(e)

@@ -142,6 +142,16 @@ func (c *Counter) Add(rows []schemas.Row, has [][]int32) {
 	c.header[atGroups] = int64(c.groups.Count())
 }
 
+// AddMisses adds n rows whose class or item the schema does not list. Call it after Add. Like an
+// evaluation, it ignores them if there are no other rows.
+func (c *Counter) AddMisses(n int64) {
+	if c.header[atRows] == 0 || len(c.labels) == 0 {
+		return
+	}
+	c.header[atGroups] += n * c.header[atGroups] / c.header[atRows]
+	c.header[atRows] += n
+}
+
 // Scalars returns the counts as integers that can be summed over nodes.
 func (c *Counter) Scalars() []int64 { return c.scalars }
 

@@ -183,6 +183,16 @@ func (r *Reader) Count(part store.Part) (int, error) {
 	return s.n, nil
 }
 
+// Unlisted returns the number of validation rows that Evaluate skips because the schema lacks their
+// class or item. Together with the evaluated rows, they never exceed MaxEvaluated.
+func (r *Reader) Unlisted() (int64, error) {
+	s, err := r.used(store.Validation)
+	if err != nil {
+		return 0, err
+	}
+	return int64(max(min(s.unlisted, r.MaxEvaluated()-s.n), 0)), nil
+}
+
 // Limit restricts the round to the newest maxRows rows of a split.
 func (r *Reader) Limit(part store.Part, maxRows int) {
 	if r.limits == nil {

@@ -74,6 +74,8 @@ type selection struct {
 	filter
 	counts []int32 // matching rows per block
 	n      int     // sum of counts
+	// unlisted counts the rows that would match if the schema listed their class or item.
+	unlisted int
 	// skip, if not nil, omits rows, such as validation rows whose group has training rows.
 	skip func(block, row int) bool
 }
@@ -232,7 +234,11 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 			mine = mine && s.second.terms.Into(s.second.converted, row)
 		}
 		if s.terms != nil && !s.raw {
-			mine, row = s.terms.Into(s.converted, row) && mine, s.converted
+			valid := s.terms.Into(s.converted, row)
+			if mine && !valid && s.counting && math.IsNaN(s.converted[s.schema.LabelPlace()]) {
+				s.unlisted++
+			}
+			mine, row = mine && valid, s.converted
 		}
 		if s.days != nil {
 			s.days.split(row, &s.batch.Meta[i])

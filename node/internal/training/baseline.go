@@ -13,8 +13,10 @@ import (
 
 // baselineCounts returns the counts from which the coordinators compute the baseline's metrics.
 // They cover the same validation rows as the node's evaluations. `stats` belongs to the first model
-// that the round evaluates.
-func (w *Trainer) baselineCounts(s *ParsedJob, stats *schemas.Statistics) ([]int64, error) {
+// that the round evaluates. `misses` is true if the evaluations include unlisted labels.
+func (w *Trainer) baselineCounts(
+	s *ParsedJob, stats *schemas.Statistics, misses bool,
+) ([]int64, error) {
 	if baseline.Len(s.Schema) == 0 {
 		return nil, nil
 	}
@@ -32,6 +34,10 @@ func (w *Trainer) baselineCounts(s *ParsedJob, stats *schemas.Statistics) ([]int
 			return nil, err
 		}
 	}
-	err = w.rows.Validation(counter.Add)
+	if err := w.rows.Validation(counter.Add); err != nil || !misses {
+		return counter.Scalars(), err
+	}
+	unlisted, err := w.rows.Unlisted()
+	counter.AddMisses(unlisted)
 	return counter.Scalars(), err
 }

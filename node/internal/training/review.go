@@ -86,7 +86,8 @@ func (w *Trainer) review(
 		return e, err
 	}
 	r.add(t, ages, kept, loss.MinEffect())
-	return updatecodec.EvaluationForProtocol(t.Protocol, s.Task, e), nil
+	err = w.addMisses(t, s, &e)
+	return updatecodec.EvaluationForProtocol(t.Protocol, s.Task, e), err
 }
 
 // add records the next model's losses: by age band, and for each row in the evaluation window.

@@ -151,6 +151,9 @@ func (w *Trainer) runValidation(
 		used = f.Predictor(m.Params)
 	}
 	e, err = w.rows.Evaluate(m.Statistics, measured, used, m.Network.Outputs())
+	if err == nil {
+		err = w.addMisses(t, s, &e)
+	}
 	if !protocol.AllLabelKinds.In(t.Protocol) {
 		// The task uses an older protocol version, whose coordinators cannot decode the
 		// evaluation's task-specific sums.
@@ -271,7 +274,7 @@ func (w *Trainer) evaluate(
 	if err != nil || !t.BaselineCounts {
 		return u, err
 	}
-	counts, err := w.baselineCounts(s, r.unit)
+	counts, err := w.baselineCounts(s, r.unit, protocol.UnlistedLabels.In(t.Protocol))
 	u.Scalars = append(u.Scalars, counts...)
 	return u, err
 }

@@ -1,0 +1,51 @@
+package training
+
+import (
+	"strings"
+	"testing"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/baseline"
+	"choir.example/internal/protocol"
+	"choir.example/model"
+	"choir.example/model/task"
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Of 40 validation rows, 20 have class a, 10 have b, and 10 an unlisted class. The model says a.
+func TestUnlistedClassesCountAsMisses(t *testing.T) {
+	own := nodetest.ParseSchema(t, `{"name":"s","unit":"row","label":"y","grow":true,"columns":[
+		{"name":"x","kind":"numeric","max":9},{"name":"y","kind":"category","categories":["a","b"]}]}`)
+	b, s := newTestTrainer(t, "shop", 1, 0), own.WithoutKeys()
+	b.Tables = storetest.Tables(t, t.TempDir())
+	table := fedtest.Must(b.Tables.SetSchema("", own))
+	storetest.Import(t, table, store.Train, "x,y\n1,a\n2,b\n")
+	storetest.Import(t, table, store.Validation, "x,y\n"+strings.Repeat("1,a\n2,rare\n3,a\n4,b\n", 10))
+	round := b.task(func(t *choirv1.Task) {
+		t.Kind, t.Job.Schema = choirv1.RoundKind_ROUND_KIND_STATISTICS, s.Encode()
+		t.Protocol = protocol.V6
+	})
+	stats := fedtest.Must(schemas.NewStatistics(s, b.do(round).Scalars))
+	network := b.lastJob.Network
+	params := make([]float32, network.Size())
+	params[len(params)-2] = 1
+	id := b.publish(&model.Model{Name: "toy", Variant: "float32", Network: network, Schema: s,
+		Statistics: stats, Params: params})
+	round.Kind, round.Model = choirv1.RoundKind_ROUND_KIND_EVALUATE, id
+	round.Candidates, round.Reviewed, round.BaselineCounts = [][]byte{id, id}, []uint32{0}, true
+	for version, rows := range map[uint32]int64{protocol.V5: 30, protocol.V6: 40} {
+		round.Protocol = version
+		u := b.do(round)
+		for _, e := range u.Evaluations {
+			base := baseline.Measure(s, &e, u.Scalars[len(u.Scalars)-baseline.Len(s):])
+			err := task.ByKind(schemas.Category).Check(&e, rows)
+			if err != nil || e.Examples != rows || e.Correct != 20 || base.Metric/10 != 2_000_000/rows {
+				t.Errorf("version %d: %d of %d, baseline %+v: %v", version, e.Correct, e.Examples, base, err)
+			}
+		}
+	}
+}
