@@ -40,6 +40,9 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 		}
 		m.combine(&out, u)
 	}
+	if slices.ContainsFunc(out.Categories, schemas.IsFiller) {
+		schemas.SetList(m.out, &out, out.Categories)
+	}
 	inAll := len(uses) == len(m.drafts)
 	out.Required, out.Shareable = out.Required && inAll, out.Shareable && inAll
 	out.Key, out.Open = key, out.Open && !key
@@ -82,12 +85,13 @@ func (m *merger) unifyKinds(out *schemas.Column, u *use, first use) bool {
 	}
 	const differs = "column %s is %s in %s, but %s in %s"
 	args := []any{out.Name, rule(&first.Column), first.draft, rule(&u.Column), u.draft}
-	if out.Name == m.out.Label {
+	switch label := out.Name == m.out.Label; {
+	case broaden(out, u.Column, label), broaden(&u.Column, *out, label):
+	case label:
 		m.conflict("the label "+differs+"; draft it again, for example with --positive for a label "+
 			"with two values", args...)
 		return false
-	}
-	if !generalise(out, u.Column) && !generalise(&u.Column, *out) {
+	default:
 		m.conflict(differs, args...)
 		return false
 	}
@@ -120,6 +124,9 @@ func generalise(c *schemas.Column, to schemas.Column) bool {
 		return false
 	case to.Kind == schemas.Numeric && to.Duration == "":
 		for _, value := range c.Categories {
+			if schemas.IsFiller(value) {
+				continue
+			}
 			x, err := strconv.ParseFloat(value, 64)
 			if err != nil {
 				return false
@@ -130,8 +137,7 @@ func generalise(c *schemas.Column, to schemas.Column) bool {
 	default:
 		return false
 	}
-	to.Name, to.Aliases, to.Required, to.Inherit = c.Name, c.Aliases, c.Required, c.Inherit
-	*c = to
+	redefine(c, to)
 	return true
 }
 
@@ -140,7 +146,8 @@ func (m *merger) combine(out *schemas.Column, u use) {
 	listed := len(out.Categories)
 	out.LongTail = out.LongTail || u.LongTail
 	widen(m.out, out, &u.Column)
-	if out.Name == m.out.Label && listed > 0 && len(out.Categories) == listed+len(u.Categories) {
+	if out.Name == m.out.Label && listed > 0 && len(out.Categories) == listed+len(u.Categories) &&
+		!schemas.IsFiller(out.Categories[0]) {
 		m.warn("the label %s has no value in %s that an earlier draft lists; different words for the "+
 			"same outcome or item count as different ones", out.Name, u.draft)
 	}

@@ -102,7 +102,8 @@ func union(s *schemas.Schema, c *schemas.Column, values []string) []string {
 		listed[normalise(value)] = true
 	}
 	for _, value := range values {
-		if key := normalise(value); !listed[key] && !schemas.IsPlaceholder(value) {
+		if key := normalise(value); !listed[key] && !schemas.IsPlaceholder(value) &&
+			!schemas.IsFiller(value) {
 			list, listed[key] = append(list, value), true
 		}
 	}

@@ -32,6 +32,10 @@ func parse(t *testing.T, text string) *schemas.Schema {
 
 func TestDrafts(t *testing.T) {
 	const number, flag = "{name: c, kind: numeric, max: 5}", "{name: c, kind: boolean}"
+	const label, hashed = "|label: c", "{name: c, kind: id, hashed: true, max: 99}"
+	const text = "{name: c, kind: text, length: 8, buckets: 99, words: 1}"
+	list := func(of string) string { return "{name: c, kind: category, categories: [" + of + "]}" }
+	ids := func(of string) string { return "{name: c, kind: id, categories: [" + of + "]}" }
 	const at, events = "{name: t, kind: time}, ", "|labelDelay: 7d, history: {by: [c]}"
 	const entity, forecast = at + "{name: c, entity: true}", "|history: {by: [c], step: 1d, horizon: "
 	for name, c := range map[string]struct {
@@ -68,10 +72,35 @@ func TestDrafts(t *testing.T) {
 			options: Options{History: []string{"none"}}, want: at + "|labelDelay: 7d, ignore: [c]"},
 		"a chosen entity": {a: at + number + "|labelDelay: 7d", b: at + number + "|labelDelay: 7d",
 			options: Options{History: []string{"c"}}, want: entity + events},
-		"kinds conflict": {a: number, b: flag, want: "conflict",
-			message: "column c is a number in a, but a boolean in b"},
-		"ignoring a conflict": {a: number, b: flag, options: Options{Ignore: []string{"c"}},
+		"kinds conflict": {a: number, b: list("a"), want: "conflict",
+			message: "column c is a number in a, but a category in b"},
+		"ignoring a conflict": {a: number, b: list("a"), options: Options{Ignore: []string{"c"}},
 			want: "|ignore: [c]"},
+		"a count of 0 or 1": {a: flag, b: "{name: c, kind: numeric, min: 2, max: 5}", want: number,
+			message: "read as a number"},
+		"a label of 0 or 1": {a: number + label, b: flag + label, want: number + label,
+			message: "read as a number"},
+		"a label of few numbers": {a: number + label, b: list(`"1", "2"`) + label, want: number + label,
+			message: "read as a number"},
+		"a third answer": {a: flag + label, b: list("ja, nein, egal") + label,
+			want:    list("ja, nein, egal") + label,
+			message: "read as a category"},
+		"no positive class": {a: flag + label, b: list(`"1", "2"`) + label, want: "conflict",
+			message: "--positive"},
+		"sizes": {a: number, b: list(`"4", XL`), want: list(`"4", XL`),
+			message: "read as a category"},
+		"few numeric ids": {a: number, b: hashed, want: hashed,
+			message: "read as a hashed id"},
+		"few texts": {a: hashed, b: text, want: text,
+			message: "read as a text"},
+		"few listed ids": {a: list("a"), b: ids("b, d"), want: ids("a, b, d"),
+			message: "read as a listed id"},
+		"short durations": {a: "{name: c, duration: hours, max: 96}",
+			b: "{name: c, duration: days, max: 3}", want: "{name: c, duration: days, max: 4}",
+			message: "read as a duration in days"},
+		"withheld items": {a: ids("(withheld 1), (withheld 2)"), b: ids("a, b"), want: ids("a, b")},
+		"withheld classes": {a: list("a, (withheld 2)") + label, b: list("b, (withheld 2)") + label,
+			want: list("a, b") + label},
 		"one party ignores": {a: number, b: "|ignore: [c]", want: "|ignore: [c]",
 			message: "ignored in b"},
 		"kept": {a: number, b: "|ignore: [c]", options: Options{Keep: []string{"c"}},
@@ -81,7 +110,7 @@ func TestDrafts(t *testing.T) {
 			message: "missing from a"},
 		"labels differ": {b: "|label: x", want: "conflict", message: "label is y in a, but x in b"},
 		"label kinds differ": {a: number + "|label: c",
-			b: `{name: c, kind: category, categories: ["1", "2"]}|label: c`, want: "conflict",
+			b: `{name: c, kind: category, categories: ["1", many]}|label: c`, want: "conflict",
 			message: "the label column c"},
 		"an owner is no input": {a: "{name: c, kind: category, categories: [ann]}",
 			b: "{name: c, owner: true}", want: "{name: c, owner: true}"},
