@@ -46,7 +46,8 @@ func TestMemoryOfBaskets(t *testing.T) {
 	write(t, s.path("n2.csv"), largeLog(1, 1000))
 	write(t, s.path("n3.csv"), largeLog(2, 1000))
 	write(t, s.path("later.csv"), largeLog(200_000, 1000))
-	write(t, s.path("schema.yaml"), s.choir("data", "schema", "--draft", "n1.csv"))
+	write(t, s.path("schema.yaml"), s.choir("data", "schema", "--draft", "n1.csv",
+		"--public-values", "sku"))
 	var g *gauge
 	for i, name := range []string{"n1", "n2", "n3"} {
 		config := name + ".yaml"

@@ -24,7 +24,8 @@ type (
 var ErrLabel = infer.ErrLabel
 
 // Draft reads a whole file and infers a schema for it. The file can then be read with that schema
-// and the same format options. See [infer.FromReader].
+// and the same format options. It is for local use, and lists even rare classes and items. See
+// [infer.FromReader].
 func (f Format) Draft(r io.Reader, name string, how CSV) (*Draft, error) {
 	return infer.FromReader(readers.Format(f), r, name, how)
 }

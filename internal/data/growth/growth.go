@@ -280,11 +280,11 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	case schemas.IsMissingWord(text) && !c.Required:
 		g.nulls[k].pending, g.nullInRow = text, true
 		return math.NaN(), nil
-	case len(text) < schemas.MaxWordBytes && g.capacity(c) > 0:
+	case len(text) < g.maxWordBytes(c) && g.capacity(c) > 0:
 		return g.add(k, text), nil
 	case schemas.IsOptional(g.schema, c):
 		return g.countUnknown(k), nil
-	case len(text) >= schemas.MaxWordBytes:
+	case len(text) >= g.maxWordBytes(c):
 		return 0, fmt.Errorf("%s is %d bytes long, which is too long for a new category or id",
 			schemas.Quoted(text),
 			len(text))
@@ -292,6 +292,15 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	return 0, fmt.Errorf("%s is not one of the column's %d values, and the column has reached its "+
 		"limit of distinct values",
 		schemas.Quoted(text), len(schemas.WithoutPlaceholders(c.Categories)))
+}
+
+// maxWordBytes limits the length of a column's new values. A label's limit is higher, because a
+// draft may have withheld an item with a long title, whose rows must still be stored.
+func (g *Growth) maxWordBytes(c *schemas.Column) int {
+	if c.Name == g.schema.Label {
+		return 4 * schemas.MaxWordBytes
+	}
+	return schemas.MaxWordBytes
 }
 
 // withoutPlaceholders rewrites the error for a value v that column c rejected. The column may

@@ -29,6 +29,8 @@ type Choices struct {
 	Baskets    bool     // the file is a purchase log
 	History    []string // see schemas.History.By, or None
 	Horizon    string   // a number of steps, or a duration
+
+	PublicValues []string // columns whose values may be listed however few customers have them
 }
 
 // role records what the caller or an earlier step has decided about a column.
@@ -39,6 +41,7 @@ type role struct {
 	isTime   bool // the caller named the column as the time column
 	periods  bool // the column's months or weeks count as times
 	excluded bool // the caller ruled out the column as an input
+	public   bool // the caller declared the values public
 	kept     bool // the caller wants the column as an input
 }
 
@@ -97,6 +100,7 @@ func (c *collection) checkNames() error {
 		{"--key", named(ch.Key...), []string{"--key"}},
 		{"--inherit", named(ch.Inherit...), []string{"--group"}},
 		{"--ignore", ch.Ignore, []string{"--label", "--since", "--time"}},
+		{"--public-values", ch.PublicValues, []string{"--group", "--owner"}},
 		{"--keep", ch.Keep, []string{"--label", "--group", "--owner", "--ignore"}},
 	} {
 		for _, name := range one.names {
@@ -133,6 +137,7 @@ func (c *collection) markRoles() error {
 	mark(named(c.choices.Since, c.choices.Time), func(r *role) { r.isTime = true })
 	mark(c.choices.Ignore, func(r *role) { r.excluded = true })
 	mark(c.choices.Keep, func(r *role) { r.kept = true })
+	mark(c.choices.PublicValues, func(r *role) { r.public = true })
 	return c.markOwner()
 }
 

@@ -82,6 +82,7 @@ func (p *profile) detectCodes(rows int, label *target) {
 // in other files.
 func (p *profile) listRange() {
 	p.column = schemas.Column{Name: p.name, Kind: schemas.Category}
+	p.listsRange = true
 	for x := int(p.low); x <= int(p.high); x++ {
 		p.column.Categories = append(p.column.Categories, strconv.Itoa(x))
 	}

@@ -9,6 +9,7 @@
 // chooses the history features.
 //
 // A schema is sent to every node, so a draft omits values that may be personal data (personal.go).
+// disclosure.go decides which values may leave their owner, and withhold.go applies it to drafts.
 package infer
 
 import (
@@ -49,6 +50,8 @@ type Draft struct {
 	Key   []string
 	Owner string
 
+	local        []string          // see LocalColumns
+	allLabels    []string          // see WithAllLabels
 	inherited    []string          // see Inherits
 	numbers      []string          // the candidates for History.Number, best first
 	leakWarnings map[string]string // the entries of Warnings that Exclude withdraws, by column
@@ -76,7 +79,7 @@ type Ignored struct {
 // FromReader reads a whole file and infers a schema for it. The file can then be read with this
 // schema and the same format options. As in an import, an ambiguous value is an error. Memory use
 // is bounded regardless of the file's length. The schema lists no values that look like personal
-// data, and lists rare values only for the label.
+// data. It is for local use, so it lists all classes and items, however rare.
 func FromReader(f readers.Format, r io.Reader, name string, how readers.CSV) (*Draft, error) {
 	return FromOneFile(f, File{name, stream{r}, how}, JointOptions{Choices: Choices{Group: None}})
 }
@@ -147,9 +150,11 @@ type drafter struct {
 	line        int // line number of the current row
 	sampler     sampler
 	skipped     validate.Skipped
-	keepsValues bool // whether the profiles record their values
-	logged      int  // number of rows whose values are recorded
-	isJSON      bool // whether the file is in JSON Lines format
+	keepsValues bool     // whether the profiles record their values
+	logged      int      // number of rows whose values are recorded
+	afterRow    func()   // if not nil, is called after each row
+	person      *profile // the column that seems to say whom a row is about, or nil
+	isJSON      bool     // whether the file is in JSON Lines format
 
 	// These fields record each row's position in the file, and the invalid cells that were skipped.
 	// They are used only if keepsValues is true.
@@ -226,6 +231,12 @@ func (d *drafter) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, p := range d.columns {
+		if p.mostlyNumbers && !p.excluded && p != label {
+			out.Remarks = append(out.Remarks, fmt.Sprintf("column %s is ignored because of non-numeric "+
+				"values such as %s", p.name, schemas.Quoted(p.firstNonNumber)))
+		}
+	}
 	d.markInherited(out)
 	d.setZone(out)
 	out.Schema.Complete()
@@ -249,7 +260,7 @@ func (d *drafter) inferKinds() error {
 	if err := d.inferEachKind(); err != nil {
 		return err
 	}
-	d.hidePrivateValues()
+	d.hashUnsharedColumns()
 	return nil
 }
 

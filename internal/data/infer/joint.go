@@ -159,7 +159,10 @@ func (c *collection) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	return out, c.setHistory(all, out)
+	if err := c.setHistory(all, out); err != nil {
+		return nil, err
+	}
+	return out, c.withhold(all, out)
 }
 
 // draftRows infers a schema from the rows of all files. It also returns the drafter that holds the

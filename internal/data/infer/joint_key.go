@@ -449,7 +449,7 @@ func (p *profile) asKey(c schemas.Column) schemas.Column {
 	if c.Hashed && !c.Owner && p.header.Thing() && p.personal == "" {
 		var words []string
 		for word, n := range p.counts() {
-			if n >= minFrequency(p.values) && p.listable(word) {
+			if n >= minFrequency(p.values) && p.looksImpersonal(word) {
 				words = append(words, word)
 			}
 		}

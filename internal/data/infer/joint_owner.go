@@ -56,10 +56,7 @@ func (c *collection) checkOwnerInAll(owner *sharedColumn) error {
 // detected owner column might prevent the files from being imported. In that case, the schema gets
 // no owner column, and a warning is added.
 func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
-	owner, err := c.chooseOwner(all, out)
-	if err != nil {
-		return err
-	}
+	owner := c.chooseOwner(all, out)
 	if owner == nil {
 		c.skipOtherOwners(out) // a recommender has its owner column already
 		return c.setKey(all, out)
@@ -92,17 +89,13 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 
 // chooseOwner returns the ignored column that should become the owner column, or nil if there is
 // none.
-func (c *collection) chooseOwner(all *drafter, out *Draft) (*sharedColumn, error) {
-	s, named := out.Schema, c.givenOwner()
-	has := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Owner })
+func (c *collection) chooseOwner(all *drafter, out *Draft) *sharedColumn {
+	s := out.Schema
 	switch {
-	case has >= 0 && c.choices.Owner != "" && (named == nil || named.name != s.Columns[has].Name):
-		return nil, fmt.Errorf("--owner: a recommender must use its customer column, %s, as the owner "+
-			"column; omit --owner", s.Columns[has].Name)
-	case has >= 0:
-		return nil, nil
+	case slices.ContainsFunc(s.Columns, isOwner):
+		return nil
 	case c.choices.Owner != "":
-		return named, nil
+		return c.givenOwner()
 	}
 	var candidates, inAll []*profile
 	for _, p := range all.customerColumns() {
@@ -123,9 +116,9 @@ func (c *collection) chooseOwner(all *drafter, out *Draft) (*sharedColumn, error
 		candidates = inAll
 	}
 	if candidates == nil {
-		return nil, nil
+		return nil
 	}
-	return c.column(all.likeliestCustomer(candidates).name), nil
+	return c.column(all.likeliestCustomer(candidates).name)
 }
 
 // setOwner replaces the draft's schema with a copy in which the given ignored column is the owner

@@ -194,7 +194,8 @@ func (p *profile) inferFromWords(rows int) {
 	case p.nonNumbers > 0 && p.nonNumbers*valuesPerNonNumber <= min(p.values, maxNonNumbers) &&
 		!p.header.Item && (p.words == nil || len(p.words) > fewNumbers):
 		p.ignored = "the column contains numbers and " + format.Count(p.nonNumbers, "non-numeric value")
-		if isQuotable(p.firstNonNumber) {
+		p.mostlyNumbers = true
+		if isMarker(p.firstNonNumber) {
 			p.ignored += fmt.Sprintf(", such as %q", p.firstNonNumber)
 		}
 		p.ignored += "; if such text means a missing value, draft the schema again with --missing"
@@ -286,8 +287,8 @@ func (p *profile) asCategory(rows int) bool {
 	covered, withheld, counts := 0, 0, p.counts()
 	for word, n := range counts {
 		switch {
-		case n < minFrequency(rows), p.private[word]:
-		case !p.listable(word):
+		case n < minFrequency(rows):
+		case !p.looksImpersonal(word):
 			withheld++
 		default:
 			words, covered = append(words, word), covered+n

@@ -8,8 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // ErrLabel is wrapped by the error returned when no label column can be guessed. The caller must
@@ -58,10 +61,16 @@ func (d *drafter) convertLabel(p *profile) error {
 	}
 	items := d.holdsItems(p) && d.isEventLog(p)
 	if items && p.personal == unsharedValues && d.how.Positive == "" {
-		return d.listSharedItems(p)
+		p.personal = "" // in a short log, most items have a single buyer
 	}
 	if err := p.asLabel(d.rows, d.how.Positive != "", items); err != nil {
 		return err
+	}
+	if len(p.column.Categories) > 0 && !items && !p.header.Item && !p.public && d.isFreeText(p) {
+		return usererr.WithHint(errors.New("most of its values are sentences that do not recur, so it "+
+			"is a text, which the schema would reveal to every node"), "predict a class, such as the "+
+			"topic; if the values are public names of classes or items, pass "+
+			dialects.FlagText("public-values", p.name))
 	}
 	if len(p.words) == 1 && d.rows >= fewRows {
 		return errSingleValue(schemas.Quoted(p.previous))
@@ -236,27 +245,22 @@ func (p *profile) asLabel(rows int, positive, items bool) error {
 	return nil
 }
 
-// listClasses makes the label a category column, with one class for each distinct value. Only a
-// purchase log's items may be left out, because a classifier must be able to predict each class.
+// listClasses makes the label a category column, with one class for each distinct value. See also
+// collection.withhold.
 func (p *profile) listClasses(rows int, items bool) error {
 	if p.words == nil || p.unique && rows >= fewRows || p.rounded {
 		return fmt.Errorf("expected numbers, or at most %d distinct values that repeat", schemas.MaxNames)
 	}
-	counts := p.counts()
-	words := slices.SortedFunc(maps.Keys(counts), compareNatural)
+	words := slices.SortedFunc(maps.Keys(p.counts()), compareNatural)
 	if p.fits(schemas.Numeric) {
 		p.note = "the numbers are treated as classes"
 	}
 	if items {
 		words = p.withoutPersonalItems(words)
 	}
-	few := 0
 	for _, word := range words {
 		if what := p.personalValue(word); what != "" {
 			return fmt.Errorf("the column contains %s, which the schema would reveal to every node", what)
-		}
-		if counts[word] < minFrequency(rows) {
-			few++
 		}
 	}
 	p.column.Kind, p.column.Categories = schemas.Category, words
@@ -268,10 +272,6 @@ func (p *profile) listClasses(rows int, items bool) error {
 		p.note = fmt.Sprintf("to make the label boolean, pass --positive %.40q when drafting and when "+
 			"importing",
 			cmp.Or(p.positive(), words[0]))
-	}
-	if few > 0 && len(words) == len(counts) {
-		p.note = joinNotes(p.note,
-			"all values of the label are listed, including "+format.Count(few, "rare value"))
 	}
 	return nil
 }
@@ -291,23 +291,19 @@ func (p *profile) withoutPersonalItems(items []string) []string {
 	return listed
 }
 
-// listSharedItems makes a label of an item column in which many items have a single buyer, as in a
-// short log. It lists only the other items, because an item's name may identify its only buyer.
-func (d *drafter) listSharedItems(p *profile) error {
-	shared := slices.DeleteFunc(p.nonNullWords(), func(item string) bool {
-		private, sampled := p.private[item]
-		return private || !sampled || !p.listable(item)
-	})
-	if len(shared) < 2 || !p.repeats() && !d.choices.Baskets {
-		return errors.New("too few of its items were bought by more than one customer; export more " +
-			"orders")
+// isFreeText reports whether most of a label's values are sentences of a single row or person. A
+// few stray sentences among frequent classes do not make it a text.
+func (d *drafter) isFreeText(p *profile) bool {
+	counter, sentences, rows := d.countSupport(d.person, []*profile{p}), 0, 0
+	for value, n := range p.words {
+		letters := []rune(value)
+		unspaced := int(shareOf(letters, coltype.Unspaced) * float64(len(letters)))
+		if len(strings.Fields(value))+unspaced/2 > minTextWords &&
+			(n == 1 || counter.count(p, value) == 1) {
+			sentences, rows = sentences+1, rows+n
+		}
 	}
-	p.column = schemas.Column{Name: p.name, Kind: schemas.Category, Required: true, Categories: shared}
-	p.personal, p.ignored, p.note = "", "", ""
-	d.warn(p, fmt.Sprintf("the schema lists only %d of %d items, because an item with a single buyer "+
-		"may identify that person; choir try skips the rows of the others; export more orders to list "+
-		"more", len(shared), len(p.words)))
-	return nil
+	return 2*sentences > len(p.words) && (sentences > fewIDs || 4*rows >= p.values)
 }
 
 // asItem converts a category column to an id column with the same listed values.

@@ -7,6 +7,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
+// givenOwner returns the column that the caller named as the owner column, or nil.
+func (d *drafter) givenOwner() *profile {
+	if at := slices.IndexFunc(d.columns, func(p *profile) bool { return p.owner }); at >= 0 {
+		return d.columns[at]
+	}
+	return nil
+}
+
 // suggestOwner returns the name of an ignored column that seems to identify the row owner. It
 // returns "" if there is none, or if the schema already has an owner column.
 func (d *drafter) suggestOwner(s *schemas.Schema) string {

@@ -106,9 +106,9 @@ func (p *profile) isOpaqueKey(word string) bool {
 	return !class && coltype.Opaque(word)
 }
 
-// listable reports whether a value is safe to list in the schema, which means that it does not look
-// like personal data. The caller must check separately that the column as a whole is not personal.
-func (p *profile) listable(word string) bool {
+// looksImpersonal reports whether a value does not look like personal data. The caller must check
+// separately that the column as a whole is not personal.
+func (p *profile) looksImpersonal(word string) bool {
 	switch {
 	case p.personalValue(word) != "", !p.header.Item && coltype.FullName(word):
 		return false
@@ -120,8 +120,7 @@ func (p *profile) listable(word string) bool {
 	return !p.isOpaqueKey(word) && !(coltype.Named(word) && utf8.RuneCountInString(word) > 2)
 }
 
-// minFrequency returns the minimum number of rows that a value needs to be listed. A rarer value
-// could identify a person.
+// minFrequency returns the minimum number of rows that a value needs to be a useful category.
 func minFrequency(rows int) int {
 	if rows < fewRows {
 		return 0
@@ -131,44 +130,30 @@ func minFrequency(rows int) int {
 
 const unsharedValues = "values that each belong to a single person"
 
-// hidePrivateValues removes from the draft schema the categories that occur for only one person.
-// For example, a regular customer's postcode is frequent in the file but still identifies that
-// customer. It does nothing unless some column identifies the person that each row is about.
-func (d *drafter) hidePrivateValues() {
-	var who *profile
+// hashUnsharedColumns treats a column as personal data if many of its rows have a category of only
+// one person. For example, regular customers' postcodes are frequent, but still identify them.
+func (d *drafter) hashUnsharedColumns() {
 	for _, p := range d.columns {
-		if p.personal != "" && !p.header.Staff && (who == nil || p.values > who.values) &&
+		if p.personal != "" && !p.header.Staff && (d.person == nil || p.values > d.person.values) &&
 			len(p.distinct(fewWords+1)) > fewWords {
-			who = p
+			d.person = p
 		}
 	}
-	if at := slices.IndexFunc(d.columns, func(p *profile) bool { return p.owner }); at >= 0 {
-		who = d.columns[at]
-	}
-	// All rows of a group belong to one person.
-	if who = cmp.Or(who, d.groupColumn()); who == nil {
+	if d.person = cmp.Or(d.givenOwner(), d.person); d.person == nil && d.groupColumn() == nil {
 		return
 	}
-	for _, p := range d.columns {
-		if p.column.Kind != schemas.Category || p.ignored != "" {
-			continue
-		}
-		first, rows, shared := map[string]string{}, map[string]int{}, map[string]bool{}
-		for i, word := range p.sample {
-			if person := who.sample[i]; person != "" && word != "" {
-				first[word] = cmp.Or(first[word], person)
-				rows[word]++
-				shared[word] = shared[word] || first[word] != person
+	lists := slices.DeleteFunc(slices.Clone(d.columns), func(p *profile) bool {
+		return p.column.Kind != schemas.Category || p.ignored != "" || p.public
+	})
+	counter := d.countSupport(d.person, lists)
+	for _, p := range lists {
+		unshared := 0
+		for word, n := range p.words {
+			if counter.count(p, word) == 1 {
+				unshared += n
 			}
 		}
-		p.private = map[string]bool{}
-		for word := range first {
-			// A value is private if it occurs for only one person. If the sample is only part of
-			// the file, also require the value to occur in at least two rows. A single occurrence
-			// proves little, because other people may have the value in rows outside the sample.
-			p.private[word] = !shared[word] && (rows[word] > 1 || len(p.sample) == d.rows)
-		}
-		if !p.asCategory(d.rows) {
+		if float64(p.values-unshared) < minCoverage*float64(p.values) {
 			p.asHashedID(d.rows)
 			p.personal = unsharedValues
 		}

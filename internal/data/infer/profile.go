@@ -34,6 +34,7 @@ type profile struct {
 	checks   validate.Column
 	warnings []validate.Warning // warnings from the file reader
 	line     *int               // line number of the current row
+	cell     string             // the value in the current row, for a supportCounter
 
 	values int // number of non-missing values
 	// nullWords is the number of cells that hold a missing-value marker such as NA. These cells are
@@ -71,17 +72,18 @@ type profile struct {
 	rounded                  bool   // whether a JSON number may have lost digits
 	unusable                 string // why the column cannot be read; empty if it can
 
-	column    schemas.Column  // the inferred column definition
-	note      string          // a note for the user to review
-	ignored   string          // why the column is ignored; empty if it is not
-	optional  bool            // whether the column is ignored but the user may include it
-	suggested bool            // whether the column is ignored, and only the user may include it
-	oneDay    bool            // whether the column is the constant date of a daily export
-	personal  string          // the kind of personal data in the column, if any
-	private   map[string]bool // values that occur for only one person
+	column    schemas.Column // the inferred column definition
+	note      string         // a note for the user to review
+	ignored   string         // why the column is ignored; empty if it is not
+	optional  bool           // whether the column is ignored but the user may include it
+	suggested bool           // whether the column is ignored, and only the user may include it
+	oneDay    bool           // whether the column is the constant date of a daily export
+	personal  string         // the kind of personal data in the column, if any
 	// withheld is true if values were omitted from the categories because they look personal.
-	withheld   bool
-	namesNodes bool // whether the column says which node each row belongs to
+	withheld      bool
+	mostlyNumbers bool // whether the column is ignored because a few values are not numbers
+	listsRange    bool // whether the categories are a range of integers, and not values from rows
+	namesNodes    bool // whether the column says which node each row belongs to
 	role
 
 	// measured holds the value of a derived column in each sampled row. Durations are in seconds.
@@ -152,6 +154,7 @@ func (p *profile) observe(text string) error {
 		return fmt.Errorf("%s: %w", schemas.Quoted(text), validate.ErrEncoding)
 	}
 	text = schemas.Composed(text)
+	p.cell = text
 	if p.recorded != nil {
 		p.recorded.add(*p.row, text)
 	}

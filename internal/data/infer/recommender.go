@@ -103,12 +103,16 @@ func (d *drafter) isEventLog(item *profile) bool {
 
 // customerColumn returns the column that identifies who chose an item, or nil if there is none.
 func (d *drafter) customerColumn(item *profile) *profile {
+	if p := d.givenOwner(); p != nil && (d.choices.Baskets || p.recurs() && !p.namesNodes) {
+		return p
+	}
+	if d.choices.Owner != "" {
+		return nil
+	}
 	var found, others []*profile
 	for _, p := range d.columns {
 		switch {
-		case p.owner && p != item && (d.choices.Baskets || p.recurs() && !p.namesNodes):
-			return p
-		case p == item || !p.repeats() || p.header.Staff || p.header.Item:
+		case p == item || !p.repeats() || p.header.Staff || p.header.Item || coltype.SearchTerm(p.name):
 		case p.personal != "":
 			found = append(found, p)
 		case !p.header.Thing():
@@ -118,7 +122,8 @@ func (d *drafter) customerColumn(item *profile) *profile {
 	if len(found) > 1 {
 		return d.likeliestCustomer(found)
 	}
-	if len(found) == 0 && len(others) == 1 && len(d.columns) <= narrowLog {
+	if len(found) == 0 && len(others) == 1 && len(d.columns) <= narrowLog &&
+		!slices.ContainsFunc(d.columns, (*profile).identifiesCustomers) {
 		found = others
 	}
 	if len(found) == 0 {

@@ -13,8 +13,8 @@ import (
 // keeps:
 //
 //   - values that `set` lists
-//   - frequent values that do not look personal
-//   - the label's classes, even rare ones, if they do not look personal
+//   - values that three owners have and that do not look personal; an input's values must also be
+//     frequent
 //
 // The `rows` function must pass every row of the table to its callback. ToShare calls `rows` at
 // most once. The result never contains the placeholders of removed values, even if `set` is the
@@ -31,47 +31,42 @@ func ToShare(
 	if grown == nil {
 		return table, nil
 	}
-	n, owner := 0, ownerPlace(table)
-	if err := rows(func(row schemas.Row) {
-		n++
-		for _, t := range grown {
-			t.observe(row, owner)
-		}
-	}); err != nil {
+	n, err := countRows(table, grown, rows)
+	if err != nil {
 		return nil, err
 	}
 	shared := *table
 	shared.Columns = slices.Clone(table.Columns)
 	for _, t := range grown {
 		c := &shared.Columns[t.column]
-		c.Categories = t.listable(c, c.Name == table.Label, max(minFrequency(n), 2))
-		if c.Kind == schemas.ID {
-			shrinkIDs(&shared, c)
-		}
+		c.Categories = t.shared(c, c.Name == table.Label, minFrequency(n))
+		schemas.FitIDs(&shared, c)
 	}
 	return &shared, nil
 }
 
-// ownerPlace returns the offset of the owner column in a row, or -1 if the schema has no owner
-// column.
-func ownerPlace(s *schemas.Schema) int {
-	k := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Owner })
-	if k < 0 {
-		return -1
-	}
-	return schemas.Places(s)[k]
-}
+func isOwner(c schemas.Column) bool { return c.Owner }
 
-// shrinkIDs sets the Max of an id column to the number of ids that the column lists. It gives the
-// same Max to the history columns that are derived from the id column.
-func shrinkIDs(s *schemas.Schema, of *schemas.Column) {
-	was := of.Max
-	of.Max = float64(len(of.Categories))
-	for k := range s.Columns {
-		if c := &s.Columns[k]; schemas.Gathered(c) && c.Of == of.Name && c.Max == was {
-			c.Max = of.Max
+// countRows adds a table's rows to the tallies, and returns their number.
+func countRows(
+	s *schemas.Schema, tallies []*tally, rows func(each func(schemas.Row)) error,
+) (n int, err error) {
+	owner, group := slices.IndexFunc(s.Columns, isOwner), schemas.GroupIndex(s)
+	places := schemas.Places(s)
+	err = rows(func(row schemas.Row) {
+		id := func(k int) uint64 {
+			if k < 0 || math.IsNaN(row[places[k]]) {
+				return 0
+			}
+			return ^math.Float64bits(row[places[k]]) // 0 is a valid id
 		}
-	}
+		from := origin{id(owner), id(group)}.orRow(n, owner >= 0)
+		for _, t := range tallies {
+			t.observe(row, from)
+		}
+		n++
+	})
+	return n, err
 }
 
 // tally counts how often each category or id of a column occurs: in how many rows, and for how many
@@ -85,9 +80,9 @@ type tally struct {
 }
 
 type wordTally struct {
-	set    bool // whether the value is listed in the schema that a user configured
-	rows   int
-	owners []float64 // distinct row owners, at most MinProposalOwners
+	set  bool // whether the value is listed in the schema that a user configured
+	rows int
+	support
 }
 
 // newTally returns a tally that counts the categories or ids of column k. `set` is the schema that
@@ -119,16 +114,13 @@ func newTally(table *schemas.Schema, k int, set *schemas.Schema) *tally {
 	return t
 }
 
-func (t *tally) observe(row schemas.Row, owner int) {
+func (t *tally) observe(row schemas.Row, from origin) {
 	if math.IsNaN(row[t.place]) {
 		return
 	}
 	w := &t.words[int(row[t.place]-t.first)]
 	w.rows++
-	if owner >= 0 && !math.IsNaN(row[owner]) && len(w.owners) < MinProposalOwners &&
-		!slices.Contains(w.owners, row[owner]) {
-		w.owners = append(w.owners, row[owner])
-	}
+	w.add(from)
 }
 
 // inspect profiles the selected values of a column, and reports whether they look personal as a
@@ -147,22 +139,17 @@ func (t *tally) inspect(
 	return p, c.Owner || p.personalValues() != "" || !label && (p.namesPeople() || p.mayBePersonal())
 }
 
-// listable returns the column's categories or ids that are safe to share. A value is considered
-// rare if it occurs in fewer than minRows rows. The result must not be empty, so it always includes
-// the column's first value, which a user configured when the column was created.
-func (t *tally) listable(c *schemas.Column, label bool, minRows int) (words []string) {
-	p, personal := t.inspect(c, label,
-		func(w wordTally) bool { return !w.set && (label || w.rows >= minRows) })
+// shared returns the column's categories or ids that are safe to share. An input's values also need
+// minRows rows. The result must not be empty, so it always includes the column's first value, which
+// a user configured when the column was created.
+func (t *tally) shared(c *schemas.Column, label bool, minRows int) (words []string) {
+	useful := func(w wordTally) bool { return !w.set && (label || w.rows >= minRows) }
+	p, personal := t.inspect(c, label, useful)
 	for i, word := range c.Categories {
-		switch w := t.words[i]; {
-		case w.set, i == 0:
-		case personal, w.rows == 0, schemas.IsPlaceholder(word), p.personalValue(word) != "":
-			continue
-		case label && (p.header.Item || !coltype.FullName(word)):
-		case w.rows < minRows, len(w.owners) == 1, !p.listable(word):
-			continue
+		if w := t.words[i]; w.set || i == 0 ||
+			!personal && useful(w) && p.mayDisclose(word, w.count(), MinDraftOwners, label) {
+			words = append(words, word)
 		}
-		words = append(words, word)
 	}
 	return words
 }

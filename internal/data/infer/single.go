@@ -28,10 +28,7 @@ func FromOneFile(f readers.Format, file File, options JointOptions) (*Draft, err
 // imports would overwrite unrelated rows.
 func (c *collection) suggestIdentity(all *drafter, out *Draft) error {
 	if c.choices.Owner != "" {
-		owner, err := c.chooseOwner(all, out)
-		if err != nil {
-			return err
-		}
+		owner := c.chooseOwner(all, out)
 		out.Owner = ""
 		if owner != nil {
 			c.setOwner(out, owner)

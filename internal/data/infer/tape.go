@@ -47,6 +47,9 @@ func (t *valueLog) reader() func() string {
 // finishRow counts the current row, and stops recording values once they take too much memory.
 func (d *drafter) finishRow() {
 	const rowsPerCheck = 256
+	if d.afterRow != nil {
+		d.afterRow()
+	}
 	if d.rows++; !d.keepsValues || d.logged < d.rows-1 {
 		return
 	}

@@ -126,7 +126,14 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 		from, d.Rows))
 	w.line("", nil,
 		"every value listed here is sent to all nodes and coordinators; check that none is personal data")
-	if flags := readFlags(d.How); flags != "" {
+	if local := infer.LocalColumns(d); len(local) > 0 {
+		w.line(localMark, local, "")
+	}
+	how, own := d.How, ""
+	if how.Missing, own = infer.SplitMarkers(how.Missing); own != "" {
+		w.line("", nil, "the file also needs words for --missing that are not shown here")
+	}
+	if flags := readFlags(how); flags != "" {
 		w.line("", nil, "import the file with"+flags)
 	}
 	w.schema(d)

@@ -23,6 +23,8 @@ type DraftFlags struct {
 	Baskets    bool     `help:"Treat the rows as a purchase log for a recommender. --label is the item, and --owner is the customer. Default: inferred." group:"Label and time:"`
 	History    []string `help:"The entities whose earlier rows become inputs, such as customer,store+item,node, or none. Their ids stay on the node. Default: inferred for forecasts and with --label-delay." placeholder:"ENTITY" group:"Columns:"`
 	Horizon    string   `help:"How far ahead to forecast time series: a number of steps, or a duration such as 7d. Default: one step in choir try and in a replay." placeholder:"N" group:"Label and time:"`
+
+	PublicValues []string `help:"Declare this column's values public, such as a catalogue or the names of classes. The schema then also lists those of fewer than three customers. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 }
 
 // Given reports whether any of the flags is set.
@@ -46,7 +48,7 @@ func (from SchemaSource) refuseDraftFlags() error {
 		return nil
 	}
 	return usererr.Usage("--filled, --since, --time, --label-delay, --ignore, --keep, --key, --group, "+
-		"--inherit, --history, --horizon and --baskets change a drafted schema, but not one that you "+
-		"supply",
+		"--inherit, --history, --horizon, --public-values and --baskets change a drafted schema, "+
+		"but not one that you supply",
 		"make the change in the schema file, or omit --schema")
 }

@@ -14,8 +14,10 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
@@ -177,8 +179,8 @@ func imageText(path string, shape []int) (string, error) {
 }
 
 // DraftFolder returns the text of a schema file for a directory that has one subdirectory of images
-// per class.
-func DraftFolder(path, label string) ([]byte, error) {
+// per class. Unless the classes are public, it withholds the rare ones.
+func DraftFolder(t *cli.Terminal, path, label string, public bool) ([]byte, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return nil, usererr.FileError("data", err)
@@ -194,6 +196,10 @@ func DraftFolder(path, label string) ([]byte, error) {
 			"two classes",
 			path, len(class.Categories))
 	}
+	note := "one class per subdirectory, in the same order as torchvision's ImageFolder"
+	if !public && withholdClasses(t, path, &class) {
+		note = "one class per subdirectory, except for the withheld ones"
+	}
 	w := &draftWriter{}
 	w.line("name: ", filepath.Base(path), "")
 	w.line("unit: ", "image", "")
@@ -201,8 +207,32 @@ func DraftFolder(path, label string) ([]byte, error) {
 	w.line("label: ", label, "")
 	w.line("grow: ", true, "accept new classes on import; the new class names stay on the node")
 	w.line("columns:", nil, "")
-	w.line("  - ", class, "one class per subdirectory, in the same order as torchvision's ImageFolder")
+	w.line("  - ", class, note)
 	w.line("  # - ", schemas.Column{Name: "file", Key: true},
 		"uncomment this key column so that later imports add only new files")
 	return w.text.Bytes(), w.err
+}
+
+// withholdClasses removes the classes of an image directory that must not leave their owner, and
+// reports whether there were any.
+func withholdClasses(t *cli.Terminal, path string, class *schemas.Column) bool {
+	var listed, withheld []string
+	for _, name := range class.Categories {
+		images := 0
+		// The import reports unreadable directories.
+		_ = imagefile.Each(os.DirFS(filepath.Join(path, name)), func(string) error {
+			images++
+			return nil
+		})
+		if infer.MayDiscloseClass(name, images) {
+			listed = append(listed, name)
+		} else {
+			withheld = append(withheld, name)
+		}
+	}
+	if withheld != nil {
+		schemas.SetList(&schemas.Schema{Label: class.Name}, class, listed)
+		fmt.Fprintln(t.Err, "warning:", infer.DescribeWithheld(class.Name, "images", withheld))
+	}
+	return withheld != nil
 }

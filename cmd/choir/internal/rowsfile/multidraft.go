@@ -19,6 +19,7 @@ import (
 // SharedDraft is a single schema that fits the files of several shops.
 type SharedDraft struct {
 	Schema *schemas.Schema  // schema of the shops' tables
+	Trial  *schemas.Schema  // Schema with the withheld items, for comparing models on this machine
 	Text   []byte           // the schema file
 	Shops  []shopsfile.Shop // the shops, with the format options of each file
 
@@ -66,7 +67,7 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 	if err != nil {
 		return nil, err
 	}
-	c.Schema, c.PersonalNodes = d.Schema, joint.NodesArePeople
+	c.Schema, c.Trial, c.PersonalNodes = d.Schema, d.Schema, joint.NodesArePeople
 	if from.Schema != "" {
 		return c, nil
 	}
@@ -87,6 +88,7 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 	explainOwner(t, d, from.Owner)
 	markShareable(t, d.Schema)
 	printIgnored(t, d)
+	c.Trial = infer.WithAllLabels(d)
 	c.Text, err = draftText(d, names...)
 	return c, err
 }

@@ -25,6 +25,11 @@ func TestOwnerOfAChain(t *testing.T) {
 	log := rows("customer_id,session_user,item,day", 600, func(i int) string {
 		return fmt.Sprintf("C%d,S%d,p%d,2026-03-%02d", i%30, i%25, i*i%41, 1+i/30)
 	})
+	clicks := func(rare, recurring string) string {
+		return rows(rare+","+recurring+",sku,day", 200, func(i int) string {
+			return fmt.Sprintf("u%d,w%d,p%d,2026-03-%02d", i%190, i%12, i%17, 1+i/10)
+		})
+	}
 	for name, c := range map[string]struct {
 		flag, label, schema string
 		files               []string
@@ -59,7 +64,11 @@ func TestOwnerOfAChain(t *testing.T) {
 		"its other user": {flag: "session_user", label: "item", files: []string{log},
 			owner: "session_user", has: "by: session_user"},
 		"a recommender without": {flag: "none", label: "item", files: []string{log},
-			refusal: "a recommender must use its customer column"},
+			not: "baskets"},
+		"a rare visitor": {flag: "user_id", label: "sku", files: []string{clicks("user_id", "account")},
+			owner: "user_id"},
+		"a guess loses": {label: "sku", files: []string{clicks("user_id", "shelf")}, owner: "user_id"},
+		"a search term": {label: "sku", files: []string{clicks("visit_id", "query")}},
 		"unknown": {flag: "client", files: []string{customers},
 			refusal: `--owner: a.csv has no column "client"; its columns are customer_id, total, back`},
 		"the label": {flag: "back", files: []string{customers}, refusal: "back is the label"},

@@ -52,13 +52,3 @@ func TestDraftRecognisesPurchaseLogs(t *testing.T) {
 				`note: column status .*"returned", "已退货", "退款成功"; rows with "lost", "paid" count`)},
 	})
 }
-
-func TestDraftOmitsItemsWithASingleBuyer(t *testing.T) {
-	own := func(line int) string { return fmt.Sprint("mug ", line/3%20) }
-	mixed := func(line int) string { return all(own(line), teas(line))[line%2] }
-	checkDrafts(t, map[string]draftCase{
-		"some": {files: sales("customer_id", "sku", mixed), label: "sku",
-			want: all("baskets: true", "lists only 31 of 51 items"), not: all("mug")},
-		"all": {files: sales("customer_id", "sku", own), label: "sku", refusal: "export more orders"},
-	})
-}

@@ -53,3 +53,10 @@ func CancelledStatuses(values []string) (all []string) {
 	}
 	return all
 }
+
+// SearchTerm reports whether a column's name says that it holds what a visitor searched for.
+func SearchTerm(name string) bool {
+	const terms = "query search term terms keyword keywords suchbegriff recherche búsqueda"
+	return !Of(name).Person && (anyIn(terms, split(name)) || strings.Contains(name, "搜索") ||
+		strings.Contains(name, "关键词"))
+}

@@ -45,7 +45,8 @@ func (schemaCommand) Help() string {
 that fits its rows. Comments in the draft mark the choices that you need to make.
 
 Flags such as --key, --owner, --group, --time and --ignore override those choices. choir init merges
-the drafts of several parties.
+the drafts of several parties. A draft lists only the categories, classes and items that at least
+three customers have, unless you pass --public-values COLUMN.
 
 FILE sets the schema of the table that it names, creating the table if necessary. --table overrides
 that name. Once a table has rows, a new schema may only add categories, ids, optional columns, a key
@@ -78,14 +79,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case c.Encoder != "" && (c.Draft == "" || rowsfile.IsImageFolder(c.Draft)):
 		return usererr.Usage("--encoder requires --draft with a file that has text columns",
 			"in an existing schema file, add encoder: NAME to the text column")
-	case c.Given() && rowsfile.IsImageFolder(c.Draft):
-		return usererr.Usage("a directory of images has no columns, so only --label applies to it", "")
 	case rowsfile.IsImageFolder(c.Draft):
-		text, err := rowsfile.DraftFolder(c.Draft, cmp.Or(c.Label, "class"))
-		if err == nil {
-			_, err = t.Out.Write(text)
-		}
-		return err
+		return c.draftFolder(t)
 	case c.Draft != "":
 		d, err := rowsfile.Draft(t, rowsfile.SchemaSource{File: c.Draft, Format: c.Format,
 			Flags: &c.Flags, DraftFlags: c.DraftFlags, ForTable: true,
@@ -169,6 +164,24 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			map[bool]string{true: "yes", false: ""}[col.Required])
 	}
 	return tab.Print(t.Out, "no columns")
+}
+
+// draftFolder prints the draft for a directory of images.
+func (c *schemaCommand) draftFolder(t *cli.Terminal) error {
+	label, others := cmp.Or(c.Label, "class"), c.DraftFlags
+	public := slices.Equal(c.PublicValues, []string{label})
+	if public {
+		others.PublicValues = nil
+	}
+	if others.Given() {
+		return usererr.Usage("a directory of images has no columns, so only --label applies to it",
+			"to list all its classes, pass --public-values "+cli.ShellQuote(label))
+	}
+	text, err := rowsfile.DraftFolder(t, c.Draft, label, public)
+	if err == nil {
+		_, err = t.Out.Write(text)
+	}
+	return err
 }
 
 // shareableSchema returns a table's schema without rare and personal values, so that it can be used

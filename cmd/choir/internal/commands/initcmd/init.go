@@ -121,6 +121,9 @@ func (c *Command) readDrafts() (drafts []merge.Source, err error) {
 			return nil, usererr.Usage(path+" is given twice", "to expect more parties, pass --parties N")
 		}
 		s, err := rowsfile.ReadTableSchema(path)
+		if err == nil {
+			err = rowsfile.CheckMayLeave(path, nil)
+		}
 		if err != nil {
 			return nil, usererr.WithHint(err, "each party creates its draft with: choir data schema "+
 				"--draft FILE --label COLUMN > NAME.yaml")

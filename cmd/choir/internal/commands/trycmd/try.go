@@ -250,7 +250,7 @@ func writeFiles(out rowsfile.Output, chain *rowsfile.SharedDraft, r *tryout.Resu
 func (c *Command) compare(
 	ctx context.Context, t *cli.Terminal, chain *rowsfile.SharedDraft, out rowsfile.Output,
 ) (*tryout.Result, error) {
-	schema, files, err := encoderloader.Resolve(ctx, t, chain.Schema.WithoutKeys(), out.Path(""))
+	schema, files, err := encoderloader.Resolve(ctx, t, chain.Trial.WithoutKeys(), out.Path(""))
 	if err != nil {
 		return nil, err
 	}

@@ -37,6 +37,8 @@ type InviteCommand struct {
 	Like   string        `help:"Copy the format options from this existing shop. Choose a shop that formats its files in the same way as the new shop. Default: the first running shop." placeholder:"SHOP" identifier:""`
 	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
 	Out    string        `help:"The file to write. Default: NAME.invite." placeholder:"FILE"`
+
+	PublicValues []string `help:"Declare this column's values public, if choir try listed some that fewer than three customers have. Can be repeated." placeholder:"COLUMN" sep:"none"`
 }
 
 // Help returns the detailed text for --help.
@@ -80,6 +82,9 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	inv, err := c.newInvitation(ctx, f, d)
 	if err != nil {
+		return err
+	}
+	if err := c.withholdValues(t, d, &inv); err != nil {
 		return err
 	}
 	enrolled, err := c.enrolledNode(ctx, f)

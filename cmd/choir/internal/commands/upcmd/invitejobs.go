@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"choir.example/cmd/choir/internal/client"
@@ -67,7 +66,10 @@ func describeInvitedJob(
 	case len(j.TableSettings) > 0:
 		text, err = rowsfile.SchemaText(table)
 	case schemaFile != "":
-		text, err = os.ReadFile(schemaFile)
+		// The file's comments may quote values from rows.
+		if table, err = rowsfile.ReadTableSchema(schemaFile); err == nil {
+			text, err = rowsfile.SchemaText(table)
+		}
 	default:
 		err = usererr.WithHint(fmt.Errorf("the coordinators do not know the key and other table "+
 			"settings of job %s", j.Name), "upgrade all coordinators, and run choir job update "+j.Name+

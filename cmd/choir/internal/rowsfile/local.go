@@ -1,0 +1,39 @@
+package rowsfile
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/infer"
+)
+
+// localMark starts the line of a schema file that names infer.LocalColumns. It is a comment, so it
+// follows copies of the file, but changes neither the schema's digest nor who can read it.
+const localMark = "# not for other parties, because these columns list rare values: "
+
+// CheckMayLeave returns an error if a schema file was drafted for local use and lists rare values,
+// except in the columns that the user declares public.
+func CheckMayLeave(path string, public []string) error {
+	text, err := os.ReadFile(path)
+	_, rest, marked := strings.Cut(string(text), localMark)
+	if err != nil || !marked {
+		return err
+	}
+	line, _, _ := strings.Cut(rest, "\n")
+	var mark struct {
+		Columns []string `yaml:"columns"`
+	}
+	if err := yamlfile.Decode(path, []byte("columns: "+line), &mark); err != nil {
+		return err
+	}
+	for _, column := range mark.Columns {
+		if !slices.ContainsFunc(public, func(name string) bool { return infer.SameName(name, column) }) {
+			return fmt.Errorf("%s was drafted for your own nodes: column %s lists values that fewer than "+
+				"%d customers have or that may be personal", path, column, infer.MinDraftOwners)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,128 @@
+package infer
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
+)
+
+// withhold is the last step of a draft. It applies mayDisclose to every list in the schema.
+//
+// A party's draft loses all values that fail. So do other drafts, whose job may get other
+// parties later, except where local training depends on them; see LocalColumns.
+func (c *collection) withhold(all *drafter, out *Draft) error {
+	s, owner := out.Schema, out.Owner
+	var lists []*profile
+	for _, column := range s.Columns {
+		if column.Owner {
+			owner = column.Name
+		}
+		if len(column.Categories) == 0 || column.Part != "" {
+			continue
+		}
+		p := c.column(column.Name).all
+		if yesNo := p.name == s.Label && p.isBoolean(); !yesNo && !p.public && !p.listsRange {
+			lists = append(lists, p)
+		}
+	}
+	who := all.person
+	if owner != "" {
+		who = c.column(owner).all
+	} else if who != nil && 2*who.values < all.rows {
+		who = nil
+	}
+	counter := all.countSupport(who, lists)
+	if e := c.files[0]; all.logged < all.rows && lists != nil && !e.piped {
+		if err := counter.addUnrecorded(c, e); err != nil {
+			return err
+		}
+	}
+	for _, p := range lists {
+		c.withholdFrom(out, p, counter)
+	}
+	return nil
+}
+
+func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounter) {
+	s := out.Schema
+	column, label := &s.Columns[schemas.ColumnIndex(s, p.name)], p.name == s.Label
+	var listed, withheld []string
+	covered, counts := 0, p.counts()
+	for _, value := range column.Categories {
+		// An import rejects a class such as None unless it is listed.
+		if label && schemas.IsMissingWord(value) ||
+			p.mayDisclose(value, counter.count(p, value), MinDraftOwners, label) {
+			listed, covered = append(listed, value), covered+counts[value]
+		} else {
+			withheld = append(withheld, value)
+		}
+	}
+	if withheld == nil {
+		return
+	}
+	needed := 2*covered < p.values-p.nullWords
+	if label { // only a basket recommender serves unlisted values
+		needed = !s.Baskets || len(listed) < 2
+	}
+	if party := c.single && !c.suggests; !party && needed || c.suggests && label {
+		out.local = append(out.local, p.name)
+		if !c.suggests {
+			out.Remarks = append(out.Remarks,
+				describeRare(p.name, "only your own nodes may get this schema, because it lists",
+					counter.unit(), withheld))
+		}
+		return
+	}
+	if label {
+		out.allLabels = column.Categories
+	}
+	if column.Kind == schemas.Category {
+		column.Open = !label && !column.Key
+		delete(out.Notes, p.name) // it may quote or count values
+	}
+	schemas.SetList(s, column, listed)
+	text := DescribeWithheld(p.name, counter.unit(), withheld)
+	if needed {
+		out.Warnings = append(out.Warnings, text)
+	} else {
+		out.Remarks = append(out.Remarks, text)
+	}
+}
+
+// DescribeWithheld tells the owner which values a draft omits. `unit` names what was counted.
+func DescribeWithheld(column, unit string, values []string) string {
+	return describeRare(column, "the schema withholds, and the shared model will not learn,", unit,
+		values)
+}
+
+func describeRare(column, effect, unit string, values []string) string {
+	const maxShown = 10
+	shown := schemas.QuotedList(values[:min(len(values), maxShown)])
+	if len(values) > maxShown {
+		shown += ", …"
+	}
+	return fmt.Sprintf("column %s: %s %s that fewer than %d %s have or that may be personal: %s; if "+
+		"the column's values are public, pass %s", column, effect, format.Count(len(values), "value"),
+		MinDraftOwners, unit, shown, dialects.FlagText("public-values", column))
+}
+
+// LocalColumns returns the columns in which a draft lists values that must not leave their owner.
+func LocalColumns(d *Draft) []string {
+	return slices.DeleteFunc(slices.Clone(d.local),
+		func(name string) bool { return schemas.ColumnIndex(d.Schema, name) < 0 })
+}
+
+// WithAllLabels returns a draft's schema with the withheld values of its label, so that a local
+// evaluation skips no rows.
+func WithAllLabels(d *Draft) *schemas.Schema {
+	if d.allLabels == nil {
+		return d.Schema
+	}
+	s := *d.Schema
+	s.Columns = slices.Clone(s.Columns)
+	schemas.SetList(&s, s.LabelColumn(), d.allLabels)
+	return &s
+}
