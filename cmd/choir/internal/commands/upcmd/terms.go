@@ -3,9 +3,11 @@ package upcmd
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
 	"choir.example/node"
@@ -37,6 +39,22 @@ func (t *terms) describeProtection() string {
 	}
 	return cmp.Or(strings.Join(parts, "; "), "none: rows stay here, but the coordinators see this "+
 		"node's updates, statistics and metrics")
+}
+
+// describeReleases says what other parties learn from the releases of a job. t may be nil.
+func (t *terms) describeReleases(table *schemas.Schema) []string {
+	const shared = "every party receives each model, with the schema's values and column statistics"
+	if t != nil && t.Privacy.Protects() {
+		return []string{shared, "epsilon bounds what they reveal about rows, except for the schema"}
+	}
+	lines := []string{shared,
+		"a model can reveal the rows that trained it, even with secure aggregation or after an erasure"}
+	if table.Baskets || schemas.PurchaseHistory(table) != nil {
+		lines = append(lines, "a basket model shows the exact number of customers per item over all "+
+			"parties, and which items sell together",
+			"after an erasure, the counts that fall between two releases show what that customer bought")
+	}
+	return lines
 }
 
 // policy returns the strictest policy that allows all of the invitation's jobs. If they have no
@@ -100,10 +118,13 @@ type jobStatement struct {
 	Purpose       string   `json:"purpose"`
 	Label         string   `json:"label"`
 	Inputs        []string `json:"inputs"`
-	OtherColumns  []string `json:"other_columns"` // stored, but not inputs of the model
+	OtherColumns  []string `json:"other_columns"` // stored, but neither inputs nor their sources
 	Shareable     []string `json:"shareable"`     // columns whose new values the node proposes
 	Protection    string   `json:"protection"`
 	MinimumCohort uint32   `json:"minimum_cohort"` // 0 if the invitation does not state it
+
+	Derived  []derivation `json:"derived"`
+	Releases []string     `json:"releases"` // what other parties learn from releases
 }
 
 // statement derives what the owner reads from what the node applies, so the two cannot differ.
@@ -115,15 +136,16 @@ func (inv invitation) statement() (statement, error) {
 			return out, err
 		}
 		s := jobStatement{Job: j.Job, Label: table.Label, OtherColumns: []string{},
-			Shareable: []string{}}
+			Shareable: []string{}, Derived: derivations(table), Releases: j.Terms.describeReleases(table)}
 		if j.Terms != nil {
 			s.Purpose, s.MinimumCohort = j.Terms.Purpose, j.Terms.MinimumCohort
 			s.Protection = j.Terms.describeProtection()
 		}
-		for _, c := range table.Columns {
-			if !c.Feature() {
+		for _, c := range schemas.WithHistoryColumns(table).Columns {
+			uses := func(d derivation) bool { return slices.Contains(d.From, c.Name) }
+			if !c.Feature() && !slices.ContainsFunc(s.Derived, uses) {
 				s.OtherColumns = append(s.OtherColumns, c.Name)
-			} else if c.Name != table.Label {
+			} else if c.Feature() && c.Name != table.Label {
 				s.Inputs = append(s.Inputs, c.Name)
 			}
 			if c.Shareable && j.ownPolicy() == (node.Policy{}) {
@@ -145,12 +167,18 @@ func (s statement) String() string {
 		line("purpose", j.Purpose)
 		line("label", j.Label)
 		line("inputs", strings.Join(j.Inputs, ", "))
+		for _, d := range j.Derived {
+			line("derived", d.String())
+		}
 		if len(j.OtherColumns) > 0 {
 			line("other columns", strings.Join(j.OtherColumns, ", ")+" (stored here, but not inputs)")
 		}
 		if len(j.Shareable) > 0 {
 			line("shareable", strings.Join(j.Shareable, ", ")+" (frequent new values are sent to the "+
 				"coordinators, and cannot be erased from their log)")
+		}
+		for _, text := range j.Releases {
+			line("releases", text)
 		}
 		line("protection", j.Protection)
 		if j.MinimumCohort > 0 {
