@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
@@ -130,6 +131,9 @@ func (c nodesService) pollReply(
 	reply.Figures = monitor.WhyNoMetrics(s) == ""
 	if device.IsName(node) {
 		reply.Figures, reply.Canaries = false, nil
+		// Without a cap, the texts are empty and give 0.
+		reply.CapEpsilon, _ = strconv.ParseFloat(s.Policy.Epsilon, 64)
+		reply.CapDelta, _ = strconv.ParseFloat(s.Policy.Delta, 64)
 	}
 	reply.ProtectedModels = monitor.ProtectedModels(s, req.Versions, reply.Releases)
 	reply.Shareable = shareableFor(s, node, req.Keeps, c.deps.Now())

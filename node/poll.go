@@ -129,6 +129,7 @@ func (n *Node) handlePollReply(
 	n.member.UpdateRoster(ctx, reply)
 	n.officers.Update(reply.Officers)
 	n.trainer.AllowMetrics(reply.Figures)
+	n.trainer.Ledger.SetCap(reply.CapEpsilon, reply.CapDelta)
 	n.orders.Notify(reply.Orders)
 	n.witness.Notify(reply.Head)
 	n.client.PreferAdvised(reply.Addresses)

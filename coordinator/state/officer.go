@@ -148,7 +148,7 @@ func (t *transition) beginOversight() {
 // recordProtocol records the protocol version in the audit log, so that a verifier applies the
 // right rules to the following records.
 func (t *transition) recordProtocol() {
-	if protocol.ProtocolRecords.In(t.Speaks()) {
+	if protocol.ProtocolRecords.In(t.Speaks()) && t.Ledger.Protocol != t.Speaks() {
 		t.record(&audit.ProtocolAdopted{Version: t.Speaks()})
 	}
 }

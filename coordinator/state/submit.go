@@ -79,6 +79,10 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if c.Prices != nil {
 		t.recordDate(c.TimeMs)
 	}
+	// The ledger must know that the job is new, even if an officer sets the first cap only later.
+	if d.Central() && protocol.DeviceCaps.In(t.Speaks()) {
+		t.recordProtocol()
+	}
 	t.record(&audit.JobSubmitted{Job: c.Spec.Name, Spec: sha256.Sum256(spec)})
 	if err := t.recordTerms(t.Jobs[c.Spec.Name], c); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/present/names"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
 )
 
@@ -84,6 +85,9 @@ func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 		names = slices.Insert(names, 0, highest.Node)
 	}
 	b.HasDevices = charged || s.DeviceCount() > 0
+	if b.HasDevices {
+		b.Unit += " " + oversight.DeviceTotalsNote
+	}
 	b.NodePager = pageBy(r, "nodes", pageRows, len(names))
 	for _, one := range s.Ledger.Spending(pageSlice(b.NodePager, names), b.Delta) {
 		b.Nodes = append(b.Nodes, spendingRow{one, s.Member(one.Node).Revoked,
@@ -213,6 +217,9 @@ func periods(r *http.Request, s *state.State) (view, error) {
 		return view{}, errNotFound
 	}
 	b := periodsBody{Delta: protect.TotalsDelta(s.Policy.Delta), Unit: oversight.UnitNote}
+	if device.IsName(name) {
+		b.Unit += " " + oversight.DeviceTotalsNote
+	}
 	b.Spending = s.Ledger.Spending([]string{name}, b.Delta)[0]
 	all := oversight.Periods(b.Periods)
 	slices.Reverse(all)

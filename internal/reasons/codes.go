@@ -45,6 +45,7 @@ const (
 	RowsProtected        Code = "ROWS_PROTECTED"
 	OfficerForbids       Code = "OFFICER_FORBIDS"
 	QueryNotExact        Code = "QUERY_NOT_EXACT"
+	DeviceOverCap        Code = "DEVICE_OVER_CAP"
 	RoundOverBudget      Code = "ROUND_OVER_BUDGET"
 	StatisticsOverBudget Code = "STATISTICS_OVER_BUDGET"
 	TooFewCounted        Code = "TOO_FEW_COUNTED"

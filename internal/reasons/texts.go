@@ -50,6 +50,7 @@ var texts = map[Code]string{
 	TooFewCounted: "%s; a job counts a node's rows only once, so submit a new job after adding rows",
 	EnteredElsewhere: "this job already used the node's rows on another machine, which was lost; " +
 		"submit a new job under a new name",
+	DeviceOverCap: "the job would raise this device's total above the officer's cap of epsilon %s",
 	RoundOverBudget: "the node has spent budget on %s rounds, and another round would exceed the " +
 		"job's epsilon; %s",
 

@@ -43,6 +43,9 @@ type Account struct {
 	// Central is true if the coordinators add the noise. Every attempt then has a new noised sum, and
 	// costs one round. If Statistics is true, this includes attempts at the statistics round.
 	Central, Statistics bool `json:",omitempty"`
+	// NeedsApproval is true if the job needs approval under a cap, because it trusts the
+	// coordinators. Jobs from before protocol version 6 do not.
+	NeedsApproval bool `json:",omitempty"`
 }
 
 // Paid counts the rounds of one job on which a node has spent privacy budget.

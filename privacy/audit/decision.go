@@ -203,9 +203,10 @@ func (r *Decision) checkCap() error {
 
 // NeedsApproval reports whether a job needs an officer's approval. If `required` is true, every job
 // does. Otherwise, a job needs approval if the federation caps epsilon and the job has no
-// differential privacy, because its privacy loss is then unbounded.
+// differential privacy or trusts the coordinators, because the cap does not bound what they learn.
 func NeedsApproval(required bool, l Ledger, job string) bool {
-	return required || len(l.Cap) > 0 && l.Accounts[job] == nil
+	a := l.Accounts[job]
+	return required || len(l.Cap) > 0 && (a == nil || a.NeedsApproval)
 }
 
 func (h *history) decide(r *Decision) error {

@@ -28,6 +28,8 @@ type Ledger struct {
 	// a single Rényi order. This makes the cap valid even if later jobs are chosen based on the
 	// results of earlier ones. The technique is known as a privacy filter; see dp.Account.Affords.
 	Filter bool `json:",omitempty"`
+	// Protocol is the newest protocol version that the log records, or 0 if that is below 6.
+	Protocol uint32 `json:",omitempty"`
 	// The map First gives, for each node, the first job in which the node spent privacy budget.
 	// That job determines the Rényi order at which the node's spending is compared with Cap. A node
 	// has no entry if it had spent budget in several jobs before Ledger.Filter became true.
@@ -290,7 +292,9 @@ func (l *Ledger) read(r Record, inPlace bool) {
 	switch r := r.(type) {
 	case *JobTerms:
 		if r.Protects() {
-			set(&l.Accounts, r.Job, newAccount(r))
+			a := newAccount(r)
+			a.NeedsApproval = a.Central && protocol.DeviceCaps.In(l.Protocol)
+			set(&l.Accounts, r.Job, a)
 		}
 	case *RoundOpened:
 		l.charge(r, inPlace)
@@ -311,6 +315,9 @@ func (l *Ledger) read(r Record, inPlace bool) {
 		}
 	case *ProtocolAdopted:
 		l.Filter = protocol.PrivacyFilters.In(r.Version)
+		if protocol.DeviceCaps.In(r.Version) {
+			l.Protocol = r.Version
+		}
 	case *Dated:
 		l.day = dp.DayOf(time.UnixMilli(r.TimeMS))
 	case *Restored:

@@ -427,3 +427,22 @@ func TestReadInPlaceIsAfter(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyNewCentralJobsNeedApprovalUnderACap(t *testing.T) {
+	price, budget := dp.Gaussian(10, 1), dp.Budget(3, 1e-5)
+	terms := func(job, protect string) Record {
+		return &JobTerms{Job: job, EntryPrice: price[:], RoundPrice: price[:], Budget: budget[:],
+			Privacy: `{"protect":"` + protect + `","epsilon":3}`}
+	}
+	var l Ledger
+	for _, r := range []Record{&ProtocolAdopted{5}, terms("stored", "node"), &ProtocolAdopted{6},
+		terms("new", "node"), terms("local", "example")} {
+		l.Read(r)
+	}
+	capped := l.After(&Decision{Action: DecidePolicy, Cap: budget[:]})
+	for job, want := range map[string]bool{"stored": false, "new": true, "local": false} {
+		if NeedsApproval(false, capped, job) != want || NeedsApproval(false, l, job) {
+			t.Errorf("job %s: want %v under a cap, and false without one", job, want)
+		}
+	}
+}

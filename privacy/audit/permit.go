@@ -11,7 +11,7 @@ import (
 
 // ProtocolAdopted records that the rules of a protocol version apply from this point in the log.
 // From protocol version 3 on, it is written as soon as officer approval is required or an officer
-// makes a decision.
+// makes a decision. From version 6 on, it also precedes a job that trusts the coordinators.
 type ProtocolAdopted struct{ Version uint32 }
 
 func (r *ProtocolAdopted) visit(v visitor) { v.uint32(&r.Version) }

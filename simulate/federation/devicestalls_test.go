@@ -37,11 +37,23 @@ func (f *deviceFleet) staysAwake(p *runningNode) bool {
 	return !worked.Done
 }
 
-// setPolicy makes an officer's first decision.
 func (f *deviceFleet) setPolicy(d *audit.Decision) {
+	d.Action = audit.DecidePolicy
+	f.decide(d)
+}
+
+func (f *deviceFleet) approve(job string) {
+	for _, terms := range logged[*audit.JobTerms](f) {
+		if terms.Job == job {
+			f.decide(&audit.Decision{Action: audit.DecideApprove, Job: job, Terms: terms.Digest()})
+		}
+	}
+}
+
+func (f *deviceFleet) decide(d *audit.Decision) {
 	officer, err := f.Credential(seal.RoleOfficer, "olga")
 	f.must(err)
-	d.Cluster, d.Number, d.Action = f.cfg.Cluster, 1, audit.DecidePolicy
+	d.Cluster, d.Number = f.cfg.Cluster, uint64(len(logged[*audit.Decision](f))+1)
 	d.Officer, d.TimeMS = "olga", time.Now().UnixMilli()
 	d.Sign(officer.Key)
 	operator := f.operator
@@ -160,8 +172,10 @@ func TestOfficersCapLimitsAdmission(t *testing.T) {
 		f.installVisitors(4)
 		f.connectEach(f.phones)
 		f.submitFile("one", keys)
+		f.approve("one")
 		f.until("the first job finishes", time.Minute, f.finished("one"))
 		f.submitFile("two", keys)
+		f.approve("two")
 		time.Sleep(90 * time.Second)
 		f.wantAlert("with privacy budget left: 0")
 		f.installVisitors(4)

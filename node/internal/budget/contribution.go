@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"strings"
 
 	"choir.example/internal/reasons"
@@ -20,13 +21,14 @@ func (l *Ledger) contribution(j Job) (c charge, paid int64) {
 	return c, paid
 }
 
-// checkContribution returns an error if one more update would exceed a limit of the job or policy.
+// checkContribution returns an error if one more update would exceed a limit of the job, the
+// policy or the officer.
 func (l *Ledger) checkContribution(j Job) error {
 	c, paid := l.contribution(j)
 	if paid >= int64(j.Privacy.Contributions) || !j.withinEpsilon(0, paid+1) {
 		return refusal.Public(reasons.RoundOverBudget, paid, "the job needs other devices")
 	}
-	return l.checkAffordable(c, j.Policy)
+	return cmp.Or(l.checkAffordable(c, j.Policy), l.checkCap(c))
 }
 
 // OpenAccount records a job without charging anything. The ledger must exist before the first

@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"strings"
@@ -68,7 +69,7 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 		return err
 	}
 	if !entered {
-		_, round := l.charges(j, today)
+		entry, round := l.charges(j, today)
 		round.price = round.remaining
 		// For a recurring job with a window, check the budget of the rows that will arrive
 		// tomorrow. They incur the job's full cost. Existing rows cost less, because they leave the
@@ -76,7 +77,7 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 {
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
-		return l.checkAffordable(round, j.Policy)
+		return cmp.Or(l.checkAffordable(round, j.Policy), l.checkCap(entry))
 	}
 	if err := a.CheckEnough(j.Privacy, j.Spec.MinimumExamples); err != nil && j.Privacy.Window == 0 {
 		return refusal.Public(reasons.TooFewCounted, err)
@@ -96,6 +97,9 @@ func (l *Ledger) Enter(
 		return a.NoisedStats, false, nil
 	}
 	c, _ := l.charges(j, day)
+	if err := l.checkCap(c); err != nil {
+		return a.NoisedStats, false, err
+	}
 	// Check the budget again. The job's window of recent days may have moved since Admit accepted
 	// the job.
 	if j.Privacy.Window > 0 {
@@ -123,7 +127,7 @@ const windowHint = "the node resumes when the days whose budget is exhausted hav
 	"job's window"
 
 // CheckRound returns an error if training another round on the given day would exceed the epsilon
-// limit of the node's policy or of the job.
+// limit of the node's policy, of the officer or of the job.
 //
 // If the job has no window and the node has not started it yet, CheckRound returns nil. Admit
 // checks the whole cost of such a job.
@@ -137,7 +141,7 @@ func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 		return nil
 	}
 	_, c := l.charges(j, day)
-	if err := l.checkAffordable(c, j.Policy); err != nil {
+	if err := cmp.Or(l.checkAffordable(c, j.Policy), l.checkCap(c)); err != nil {
 		return err
 	}
 	entries, paid, hint := int64(1), a.Rounds, "submit the job under a new name"

@@ -20,6 +20,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"choir.example/fedavg"
 	"choir.example/internal/reasons"
@@ -44,6 +45,7 @@ type Ledger struct {
 	file           sealedfile.Mirrored
 	successionCopy sealedfile.Mirrored // backup of the ledger; see successionFile
 	write          func(state any) error
+	officerCap     atomic.Pointer[officerCap] // nil if there is none
 	// This mutex serialises updates to the ledger. An update locks it before reading the old state,
 	// and unlocks it after saving the new state.
 	changing sync.Mutex

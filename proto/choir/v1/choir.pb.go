@@ -2960,7 +2960,11 @@ type PollReply struct {
 	Omitted   [][]byte   `protobuf:"bytes,141,rep,name=omitted,proto3" json:"omitted,omitempty"`
 	Enclosure *Enclosure `protobuf:"bytes,142,opt,name=enclosure,proto3" json:"enclosure,omitempty"`
 	// Asks a device to stay online, because a masked job needs devices that are online together.
-	Stay          bool `protobuf:"varint,270,opt,name=stay,proto3" json:"stay,omitempty"`
+	Stay bool `protobuf:"varint,270,opt,name=stay,proto3" json:"stay,omitempty"`
+	// The officer's cap, which a device enforces on its own ledger. Both are 0 if there is no cap, and
+	// for other nodes.
+	CapEpsilon    float64 `protobuf:"fixed64,30,opt,name=cap_epsilon,json=capEpsilon,proto3" json:"cap_epsilon,omitempty"`
+	CapDelta      float64 `protobuf:"fixed64,31,opt,name=cap_delta,json=capDelta,proto3" json:"cap_delta,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3147,6 +3151,20 @@ func (x *PollReply) GetStay() bool {
 		return x.Stay
 	}
 	return false
+}
+
+func (x *PollReply) GetCapEpsilon() float64 {
+	if x != nil {
+		return x.CapEpsilon
+	}
+	return 0
+}
+
+func (x *PollReply) GetCapDelta() float64 {
+	if x != nil {
+		return x.CapDelta
+	}
+	return 0
 }
 
 // Enclosure carries a task's model inside the poll reply, which saves a call to Nodes.GetBlob.
@@ -17886,7 +17904,8 @@ type OrderStatus struct {
 	Asked  uint32                 `protobuf:"varint,2,opt,name=asked,proto3" json:"asked,omitempty"` // number of nodes that must confirm the order
 	// Nodes that have not confirmed completion, sorted by name.
 	Outstanding   []*OutstandingNode `protobuf:"bytes,3,rep,name=outstanding,proto3" json:"outstanding,omitempty"`
-	Checked       []string           `protobuf:"bytes,4,rep,name=checked,proto3" json:"checked,omitempty"` // nodes that completed an erasure and found no gaps in it
+	Checked       []string           `protobuf:"bytes,4,rep,name=checked,proto3" json:"checked,omitempty"`                                                                            // nodes that completed an erasure and found no gaps in it
+	Skipped       map[string]string  `protobuf:"bytes,30,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by node, the tables that it skipped (privacy/audit)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17945,6 +17964,13 @@ func (x *OrderStatus) GetOutstanding() []*OutstandingNode {
 func (x *OrderStatus) GetChecked() []string {
 	if x != nil {
 		return x.Checked
+	}
+	return nil
+}
+
+func (x *OrderStatus) GetSkipped() map[string]string {
+	if x != nil {
+		return x.Skipped
 	}
 	return nil
 }
@@ -20407,7 +20433,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x19\n" +
 	"\bheard_ms\x18\x03 \x01(\x03R\aheardMs\x12\x14\n" +
-	"\x05lines\x18\x04 \x03(\tR\x05lines\"\x8d\x06\n" +
+	"\x05lines\x18\x04 \x03(\tR\x05lines\"\xcb\x06\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -20432,7 +20458,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\ftakes_onward\x18\x8c\x01 \x01(\bR\vtakesOnward\x12\x19\n" +
 	"\aomitted\x18\x8d\x01 \x03(\fR\aomitted\x122\n" +
 	"\tenclosure\x18\x8e\x01 \x01(\v2\x13.choir.v1.EnclosureR\tenclosure\x12\x13\n" +
-	"\x04stay\x18\x8e\x02 \x01(\bR\x04stay\"3\n" +
+	"\x04stay\x18\x8e\x02 \x01(\bR\x04stay\x12\x1f\n" +
+	"\vcap_epsilon\x18\x1e \x01(\x01R\n" +
+	"capEpsilon\x12\x1b\n" +
+	"\tcap_delta\x18\x1f \x01(\x01R\bcapDelta\"3\n" +
 	"\tEnclosure\x12\x12\n" +
 	"\x04base\x18\x01 \x01(\fR\x04base\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"Z\n" +
@@ -21684,12 +21713,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tMovedNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tsuccessor\x18\x02 \x01(\tR\tsuccessor\x12\x18\n" +
-	"\aoutcome\x18\x03 \x01(\tR\aoutcome\"\x92\x01\n" +
+	"\aoutcome\x18\x03 \x01(\tR\aoutcome\"\x8c\x02\n" +
 	"\vOrderStatus\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x14\n" +
 	"\x05asked\x18\x02 \x01(\rR\x05asked\x12;\n" +
 	"\voutstanding\x18\x03 \x03(\v2\x19.choir.v1.OutstandingNodeR\voutstanding\x12\x18\n" +
-	"\achecked\x18\x04 \x03(\tR\achecked\"m\n" +
+	"\achecked\x18\x04 \x03(\tR\achecked\x12<\n" +
+	"\askipped\x18\x1e \x03(\v2\".choir.v1.OrderStatus.SkippedEntryR\askipped\x1a:\n" +
+	"\fSkippedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"m\n" +
 	"\x0fOutstandingNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x18\n" +
@@ -22008,7 +22041,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 260)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 261)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -22273,6 +22306,7 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	nil,                               // 260: choir.v1.TokenStatus.LabelsEntry
 	nil,                               // 261: choir.v1.NodeStatus.LabelsEntry
 	nil,                               // 262: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 263: choir.v1.OrderStatus.SkippedEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	56,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -22524,160 +22558,161 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	227, // 246: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
 	226, // 247: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
 	228, // 248: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	24,  // 249: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	232, // 250: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	229, // 251: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	237, // 252: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	237, // 253: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	240, // 254: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	242, // 255: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	241, // 256: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	241, // 257: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	243, // 258: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	249, // 259: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	250, // 260: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	247, // 261: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	251, // 262: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	254, // 263: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	257, // 264: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	78,  // 265: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	78,  // 266: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	255, // 267: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	256, // 268: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	76,  // 269: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	78,  // 270: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	78,  // 271: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	21,  // 272: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	23,  // 273: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	29,  // 274: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	24,  // 275: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	34,  // 276: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	59,  // 277: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	62,  // 278: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	66,  // 279: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	69,  // 280: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	52,  // 281: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	85,  // 282: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	87,  // 283: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	90,  // 284: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	92,  // 285: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	99,  // 286: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	101, // 287: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	103, // 288: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	106, // 289: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	110, // 290: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	114, // 291: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	116, // 292: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	118, // 293: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	108, // 294: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	120, // 295: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	122, // 296: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	131, // 297: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	133, // 298: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	137, // 299: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	137, // 300: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	69,  // 301: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	66,  // 302: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	143, // 303: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	146, // 304: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	124, // 305: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	126, // 306: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	233, // 307: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	130, // 308: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	129, // 309: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	128, // 310: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	67,  // 311: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	147, // 312: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	149, // 313: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	222, // 314: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	224, // 315: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	230, // 316: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 317: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 318: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 319: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 320: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	197, // 321: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 322: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	234, // 323: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	26,  // 324: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	18,  // 325: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	45,  // 326: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	151, // 327: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	67,  // 328: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	66,  // 329: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	153, // 330: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	159, // 331: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	161, // 332: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	54,  // 333: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	252, // 334: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	22,  // 335: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	22,  // 336: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	30,  // 337: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	25,  // 338: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	43,  // 339: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	61,  // 340: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	63,  // 341: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	67,  // 342: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	70,  // 343: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	53,  // 344: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	86,  // 345: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	88,  // 346: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	91,  // 347: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	93,  // 348: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	100, // 349: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	102, // 350: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	104, // 351: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	107, // 352: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	111, // 353: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	115, // 354: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	117, // 355: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	119, // 356: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	109, // 357: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	121, // 358: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	123, // 359: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	132, // 360: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	134, // 361: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	138, // 362: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	138, // 363: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	70,  // 364: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	67,  // 365: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	144, // 366: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	67,  // 367: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	125, // 368: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	127, // 369: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	67,  // 370: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	70,  // 371: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	70,  // 372: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	134, // 373: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 374: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	148, // 375: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	150, // 376: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	223, // 377: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	225, // 378: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	231, // 379: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 380: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 381: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 382: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 383: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	198, // 384: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 385: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	235, // 386: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	27,  // 387: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	19,  // 388: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	46,  // 389: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	152, // 390: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	68,  // 391: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	67,  // 392: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	155, // 393: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	160, // 394: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	162, // 395: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	55,  // 396: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	253, // 397: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	335, // [335:398] is the sub-list for method output_type
-	272, // [272:335] is the sub-list for method input_type
-	272, // [272:272] is the sub-list for extension type_name
-	272, // [272:272] is the sub-list for extension extendee
-	0,   // [0:272] is the sub-list for field type_name
+	263, // 249: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	24,  // 250: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	232, // 251: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	229, // 252: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	237, // 253: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	237, // 254: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	240, // 255: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	242, // 256: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	241, // 257: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	241, // 258: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	243, // 259: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	249, // 260: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	250, // 261: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	247, // 262: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	251, // 263: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	254, // 264: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	257, // 265: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	78,  // 266: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	78,  // 267: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	255, // 268: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	256, // 269: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	76,  // 270: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	78,  // 271: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	78,  // 272: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	21,  // 273: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	23,  // 274: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	29,  // 275: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	24,  // 276: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	34,  // 277: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	59,  // 278: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	62,  // 279: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	66,  // 280: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	69,  // 281: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	52,  // 282: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	85,  // 283: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	87,  // 284: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	90,  // 285: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	92,  // 286: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	99,  // 287: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	101, // 288: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	103, // 289: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	106, // 290: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	110, // 291: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	114, // 292: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	116, // 293: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	118, // 294: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	108, // 295: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	120, // 296: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	122, // 297: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	131, // 298: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	133, // 299: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	137, // 300: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	137, // 301: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	69,  // 302: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	66,  // 303: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	143, // 304: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	146, // 305: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	124, // 306: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	126, // 307: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	233, // 308: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	130, // 309: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	129, // 310: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	128, // 311: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	67,  // 312: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	147, // 313: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	149, // 314: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	222, // 315: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	224, // 316: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	230, // 317: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 318: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 319: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 320: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 321: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	197, // 322: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 323: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	234, // 324: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	26,  // 325: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	18,  // 326: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	45,  // 327: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	151, // 328: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	67,  // 329: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	66,  // 330: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	153, // 331: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	159, // 332: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	161, // 333: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	54,  // 334: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	252, // 335: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	22,  // 336: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	22,  // 337: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	30,  // 338: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	25,  // 339: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	43,  // 340: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	61,  // 341: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	63,  // 342: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	67,  // 343: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	70,  // 344: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	53,  // 345: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	86,  // 346: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	88,  // 347: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	91,  // 348: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	93,  // 349: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	100, // 350: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	102, // 351: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	104, // 352: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	107, // 353: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	111, // 354: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	115, // 355: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	117, // 356: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	119, // 357: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	109, // 358: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	121, // 359: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	123, // 360: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	132, // 361: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	134, // 362: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	138, // 363: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	138, // 364: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	70,  // 365: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	67,  // 366: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	144, // 367: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	67,  // 368: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	125, // 369: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	127, // 370: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	67,  // 371: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	70,  // 372: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	70,  // 373: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	134, // 374: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 375: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	148, // 376: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	150, // 377: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	223, // 378: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	225, // 379: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	231, // 380: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 381: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 382: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 383: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 384: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	198, // 385: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 386: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	235, // 387: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	27,  // 388: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	19,  // 389: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	46,  // 390: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	152, // 391: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	68,  // 392: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	67,  // 393: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	155, // 394: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	160, // 395: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	162, // 396: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	55,  // 397: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	253, // 398: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	336, // [336:399] is the sub-list for method output_type
+	273, // [273:336] is the sub-list for method input_type
+	273, // [273:273] is the sub-list for extension type_name
+	273, // [273:273] is the sub-list for extension extendee
+	0,   // [0:273] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -22759,7 +22794,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   260,
+			NumMessages:   261,
 			NumExtensions: 0,
 			NumServices:   21,
 		},

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/job/protect"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/protocol/device"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
@@ -74,7 +75,11 @@ func DescribeMaxSpending(all []Spending, delta float64) string {
 	}
 	text := fmt.Sprintf("%s has spent the most privacy budget: epsilon %s at delta %v", highest.Node,
 		oversight.FormatEpsilon(highest.Epsilon), delta)
-	return strings.Join(append([]string{text}, DescribePeriods(highest)...), "\n")
+	lines := append([]string{text}, DescribePeriods(highest)...)
+	if slices.ContainsFunc(all, func(v Spending) bool { return device.IsName(v.Node) }) {
+		lines = append(lines, oversight.DeviceTotalsNote)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // DescribePeriods describes how much privacy budget the nodes have spent on rows from different

@@ -36,9 +36,11 @@ func (policyCommand) Help() string {
 	return `Without flags, shows the privacy policy. Only a privacy officer can change it, and settings that you
 do not specify stay as they are. The epsilon cap applies to the total ever spent on a row; -o json
 lists the spending by node and day. While a cap is set, a job without differential privacy always
-needs approval. While secure aggregation is required, a job is rejected if its updates are unmasked,
-or if its hide_among or colluders setting is below the policy's minimum. If such a job is already
-running, it starts no more rounds.
+needs approval, and so does a new job with protect: node.
+
+While secure aggregation is required, a job is rejected if its updates are unmasked, or if its
+hide_among or colluders setting is below the policy's minimum. If such a job is already running,
+it starts no more rounds.
 
 Example: choir cluster policy --officer required --epsilon 8 --masks required --context olga`
 }
