@@ -114,6 +114,7 @@ func (c ordersService) List(
 		}
 		one := &choirv1.OrderStatus{Record: audit.Encode(o.Order), Asked: uint32(len(o.Asked)),
 			Checked: o.Checked()}
+		one.Skipped = o.Skipped()
 		for _, node := range o.Outstanding() {
 			one.Outstanding = append(one.Outstanding, &choirv1.OutstandingNode{Name: node,
 				Outcome: o.Answers[node].Outcome, Gaps: o.Answers[node].Gaps,

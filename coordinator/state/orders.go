@@ -98,6 +98,11 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmation, error) {
 	var early error
 	batch = slices.DeleteFunc(slices.Clone(batch), func(c audit.Confirmation) bool {
+		if c.Skipped != "" && !protocol.SkippedTables.In(s.Speaks()) {
+			early = fmt.Errorf("confirmation of order %d: naming skipped tables requires protocol "+
+				"version 6", c.Order)
+			return true
+		}
 		if c.Gaps == "" || protocol.ConfirmationGaps.In(s.Speaks()) {
 			return false
 		}

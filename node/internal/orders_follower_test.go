@@ -169,6 +169,23 @@ func TestGapsWaitForCoordinatorsThatCanReadThem(t *testing.T) {
 	})
 }
 
+func TestSkippedTablesAreNamedOrRemainAGap(t *testing.T) {
+	for speaks, want := range map[uint32]string{5: "partial column ", 6: "done none sales, stock"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCentre(t)
+			c.speaks = speaks
+			c.give(seal.RoleOfficer, erasure("n1"), customer)
+			if err := c.follow().Confirm(1, audit.OutcomeDone, audit.NoGaps, "sales", "stock"); err != nil {
+				t.Fatal(err)
+			}
+			c.follow()
+			if a := c.confirmed[len(c.confirmed)-1]; a.Outcome+" "+a.Gaps+" "+a.Skipped != want {
+				t.Errorf("protocol %d: %+v, want %q", speaks, a, want)
+			}
+		})
+	}
+}
+
 func TestUnverifiedOrderIsNotObeyed(t *testing.T) {
 	for name, give := range map[string]func(*centre){
 		"an operator erases": func(c *centre) { c.give(seal.RoleOperator, erasure("n1"), customer) },

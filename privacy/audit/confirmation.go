@@ -67,6 +67,9 @@ type Confirmation struct {
 	//   - Empty, which is the form used before protocol version 4. An empty value does not rule out
 	//     gaps: the node may have checked only that its tables have a column of customer ids.
 	Gaps string
+	// Skipped names the tables that an erasure skipped because their owner declared that they describe
+	// no customers. It is one line of text, and requires Gaps and protocol version 6.
+	Skipped string
 }
 
 // checkOutcome rejects a confirmation whose outcome is unknown or contradicts its Gaps field. It
@@ -79,16 +82,16 @@ func (c *Confirmation) checkOutcome(o *Order) error {
 	if !slices.Contains(outcomes, c.Outcome) || c.Gaps != "" && (!fit || !o.Erases()) {
 		return fmt.Errorf("unknown outcome %.32q", c.outcomeText())
 	}
-	return nil
+	return c.checkSkipped()
 }
 
 // outcomeText joins the Outcome and Gaps fields into the string that is encoded and signed, such as
-// "done", "done:none" or "partial:rows,damage".
+// "done", "done:none" or "partial:rows,damage". Skipped tables follow, as in "done:none:sales".
 func (c *Confirmation) outcomeText() string {
-	if c.Gaps == "" {
+	if c.Gaps == "" && c.Skipped == "" {
 		return c.Outcome
 	}
-	return c.Outcome + ":" + c.Gaps
+	return c.Outcome + ":" + c.Gaps + c.skippedSuffix()
 }
 
 func (c *Confirmation) visit(v visitor) {
@@ -107,6 +110,7 @@ func (c *Confirmation) statement(v visitor) {
 		c.Outcome, c.Gaps = word, ""
 		if outcome, gaps, _ := strings.Cut(word, ":"); gaps != "" {
 			c.Outcome, c.Gaps = outcome, gaps
+			c.splitSkipped()
 		}
 	}
 	v.int(&c.TimeMS)

@@ -42,6 +42,8 @@ type Answer struct {
 	// Rechecked is true if the node completed a later erasure order for the same customer, and then
 	// reported no reason to suspect missed rows (NoGaps).
 	Rechecked bool `json:",omitempty"`
+	// Skipped names the tables that describe no customers; see Confirmation.Skipped.
+	Skipped string `json:",omitempty"`
 }
 
 // maxAnswers is the maximum number of confirmations per node and order. It limits how much a node
@@ -218,7 +220,8 @@ func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 			continue
 		}
 		last, first := all[i].Answers[c.Node], all[i].Order.Repeats
-		set(i, c.Node, Answer{c.Outcome, c.TimeMS, last.Count + 1, last.Redone, c.Gaps, last.Rechecked})
+		set(i, c.Node, Answer{c.Outcome, c.TimeMS, last.Count + 1, last.Redone, c.Gaps, last.Rechecked,
+			c.Skipped})
 		if first == 0 || c.Outcome != OutcomeDone {
 			continue
 		}
@@ -226,6 +229,7 @@ func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 			a := o.Answers[c.Node]
 			if cmp.Or(o.Order.Repeats, o.Order.Number) == first && o.Asks(c.Node) {
 				a.Redone, a.Rechecked = c.Order, a.Rechecked || c.Gaps == NoGaps
+				a.Skipped = c.Skipped
 				set(k, c.Node, a)
 			}
 		}

@@ -30,7 +30,7 @@ var examples = []example{
 		Blobs: [][32]byte{dig(0xaa)}, Nodes: []string{"n"}, Secret: dig(0xbb), Repeats: 1, By: "o",
 		TimeMS: 1, Chain: [][]byte{{7}}, Signature: []byte{9}},
 		"01 2d 0173 02 0161 0172 016d 03 016a 01 <aa> 01 016e <bb> 01 016f 02 01 0107 0109"},
-	{&OrdersConfirmed{Confirmations: []Confirmation{{"n", 2, "done", 1, []byte{9}, ""}}},
+	{&OrdersConfirmed{Confirmations: []Confirmation{{"n", 2, "done", 1, []byte{9}, "", ""}}},
 		"01 2e 01 016e 02 04646f6e65 02 0109"},
 	{&Genesis{Cluster: "shop", Root: []byte{1, 2}, TimeMS: -1, Coordinators: []Coordinator{
 		{Name: "a", Address: "h:1", Chain: [][]byte{{3}, {4, 5}}}, {Name: "b"}}},

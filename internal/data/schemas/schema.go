@@ -185,6 +185,9 @@ type Schema struct {
 	// TestSplit makes imports reserve some rows for choir node compare. No job reads those rows. It
 	// is not part of a job's schema.
 	TestSplit bool `json:"testSplit,omitempty"`
+	// NoCustomers is the owner's declaration that no row describes a customer, as in daily totals.
+	// Erasures skip the table. It is not part of a job's schema.
+	NoCustomers bool `json:"noCustomers,omitempty"`
 	// History adds inputs that a node computes from its earlier rows. It may be nil.
 	History *History `json:"history,omitempty"`
 
@@ -264,6 +267,9 @@ func (s *Schema) Validate() error {
 	if err := cmp.Or(s.checkDerived(), s.checkGroup(), s.checkLabelDelay(),
 		s.checkBaskets()); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
+	}
+	if err := s.checkNoCustomers(); err != nil {
+		return setting.At("noCustomers", fmt.Errorf("schema %s: %w", s.Name, err))
 	}
 	if err := s.checkHistory(); err != nil {
 		return setting.At("history", fmt.Errorf("schema %s: history: %w", s.Name, err))

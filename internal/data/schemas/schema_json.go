@@ -11,7 +11,7 @@ import (
 
 // schemaKeys lists the valid JSON keys of a schema and its columns. They are case-sensitive.
 var schemaKeys = []string{
-	"name", "columns", "label", "unit", "ignore", "image", "grow", "foldWidth",
+	"name", "columns", "label", "unit", "ignore", "image", "grow", "foldWidth", "noCustomers",
 	"kind", "min", "max", "categories", "longTail", "required",
 	"length", "buckets", "words", "characters", "seed", "hashed", "of", "by", "part",
 	"owner", "open", "key", "shape", "aliases", "zone", "keep", "encoder", "digest", "dim",

@@ -74,6 +74,7 @@ func Parse(b []byte) (s Settings, err error) {
 func (s Settings) Table(job *schemas.Schema) (*schemas.Schema, error) {
 	job = schemas.WithoutHistoryColumns(job)
 	table := *job
+	table.NoCustomers = false // only a table's owner may declare this
 	table.Grow, table.FoldWidth, table.TestSplit = s.Grow, s.FoldWidth, s.TestSplit
 	table.Columns = slices.Concat(job.Columns, s.Omitted)
 	for i := range job.Columns {

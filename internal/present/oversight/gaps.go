@@ -21,7 +21,8 @@ func GapOf(name string) Gap {
 	return cmp.Or(map[string]Gap{
 		audit.GapColumn: {"a table has no owner column",
 			"add a column with owner: true to the table's schema and import its files again, or drop " +
-				"the table"},
+				"the table; if it describes no customers, as with daily totals, declare that with " +
+				"choir data schema --no-customers --table NAME"},
 		audit.GapCollisions: {"an owner column cannot distinguish all customers",
 			"drop the table, remove min and max from that column, and import the files again"},
 		audit.GapRows: {"some rows have no customer id",

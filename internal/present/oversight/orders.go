@@ -26,6 +26,8 @@ type Order struct {
 	// Unchecked lists the nodes that confirmed an erasure under the weaker rules of an older
 	// version of choir; see LegacyDoneNote.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// Skipped names, by node, the tables that their owner declared to describe no customers.
+	Skipped map[string]string `json:"skipped_tables,omitempty"`
 }
 
 // Outstanding describes a node that has not yet confirmed that it carried out an erasure or recall
@@ -53,6 +55,7 @@ func OrderOf(s audit.OrderState, departed func(node string) bool) Order {
 	if r.Erases() {
 		o.Unchecked = Unchecked(s.Asked, s.Checked(), o.Outstanding)
 	}
+	o.Skipped = s.Skipped()
 	return o.WithCoverage(r)
 }
 

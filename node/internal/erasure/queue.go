@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -65,10 +66,11 @@ type rows interface {
 //
 // Set the exported fields, then call Open. A Queue is safe for concurrent use.
 type Queue struct {
-	Config  Config
-	Rows    rows
-	Log     *slog.Logger
-	Confirm func(number uint64, outcome, gaps string) error // signs a confirmation, to be sent later
+	Config Config
+	Rows   rows
+	Log    *slog.Logger
+	// Confirm signs a confirmation, to be sent later.
+	Confirm func(number uint64, outcome, gaps string, skipped ...string) error
 	// Incomplete is true if the node may have lost some erasure orders. Hidden rows could belong to
 	// a lost order, so they all stay hidden until Complete is called.
 	Incomplete atomic.Bool
@@ -141,7 +143,8 @@ func (q *Queue) change(edit func(b *queueState) error) error {
 	next.Entries = slices.DeleteFunc(next.Entries,
 		func(e entry) bool { return !e.isPending() && e.Outcome == "" && !e.countsTowardLimit(next.Ran) })
 	recent := next.Ran < q.saved+time.Hour && !q.counted.IsZero()
-	if slices.Equal(next.Entries, q.state.Entries) && (recent || len(next.Entries) == 0) {
+	same := func(a, b entry) bool { return reflect.DeepEqual(a, b) }
+	if slices.EqualFunc(next.Entries, q.state.Entries, same) && (recent || len(next.Entries) == 0) {
 		return nil
 	}
 	if err := next.save(q.file); err != nil {
@@ -161,7 +164,7 @@ func (q *Queue) Enqueue(
 		i := slices.IndexFunc(b.Answers, func(a signedOutcome) bool { return a.Number == o.Number })
 		switch e := b.find(o.Number); {
 		case i >= 0:
-			return q.Confirm(o.Number, b.Answers[i].Outcome, b.Answers[i].Gaps)
+			return q.Confirm(o.Number, b.Answers[i].Outcome, b.Answers[i].Gaps, b.Answers[i].Skipped...)
 		// An older version of choir finished this order and did not store the outcome. Report the
 		// outcome as lost.
 		case e != nil && !e.isPending() && e.Outcome == "":
@@ -266,10 +269,10 @@ func (q *Queue) confirm(all bool) (failed error) {
 	err := q.change(func(b *queueState) error {
 		for i := range b.Entries {
 			if e := &b.Entries[i]; e.Outcome != "" && !e.awaitsWipe && (all || e.Answer <= b.Ran) {
-				if err := q.Confirm(e.Number, e.Outcome, e.Gaps); err != nil {
+				if err := q.Confirm(e.Number, e.Outcome, e.Gaps, e.Skipped...); err != nil {
 					failed = cmp.Or(failed, err)
 				} else {
-					b.Answers = append(b.Answers, signedOutcome{e.Number, e.Outcome, e.Gaps})
+					b.Answers = append(b.Answers, signedOutcome{e.Number, e.Outcome, e.Gaps, e.Skipped})
 					e.Outcome = ""
 				}
 			}
@@ -316,7 +319,7 @@ func (e *entry) finish(found *store.Owned, err error, now time.Duration) {
 		return
 	}
 	e.Owner, e.Outcome, e.Answer = "", audit.OutcomeDone, now-now%slot+slot
-	e.Gaps = audit.NoGaps
+	e.Gaps, e.Skipped = audit.NoGaps, found.Skipped
 	if gaps := found.Gaps(); len(gaps) > 0 {
 		e.Outcome, e.Gaps = audit.OutcomePartial, strings.Join(gaps, ",")
 	}

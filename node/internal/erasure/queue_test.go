@@ -52,7 +52,7 @@ func inShop(t *testing.T, cfg Config, f func(*shop)) {
 func (s *shop) start() {
 	box, err := seal.OpenKeys(s.dir+"/keys", rand.Reader)
 	s.Queue = &Queue{Config: s.cfg, Rows: s, Log: slog.New(slog.DiscardHandler),
-		Confirm: func(n uint64, outcome, gaps string) error {
+		Confirm: func(n uint64, outcome, gaps string, _ ...string) error {
 			if outcome == audit.OutcomePartial {
 				outcome += " for " + gaps
 			}

@@ -32,6 +32,7 @@ type queueState struct {
 type signedOutcome struct {
 	Number        uint64
 	Outcome, Gaps string
+	Skipped       []string `json:",omitempty"`
 }
 
 // entry is an erasure order in the queue. It is removed from the queue once all of the following
@@ -53,6 +54,8 @@ type entry struct {
 	Outcome string
 	Gaps    string        // why the erasure may be incomplete; see audit.Confirmation
 	Answer  time.Duration // earliest node uptime at which the confirmation may be signed
+	// Skipped lists the tables that describe no customers.
+	Skipped []string `json:",omitempty"`
 
 	failure string // why the last attempt to destroy the rows failed
 	// awaitsWipe withholds the confirmation. It is not saved, because a node finishes any wipe before

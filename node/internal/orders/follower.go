@@ -155,15 +155,20 @@ func (f *Follower) Recalls() (all []*audit.Order) {
 
 // Confirm signs and saves a confirmation of an order, which Follower.Run then sends. The new
 // confirmation replaces any earlier one that has a different outcome. `gaps` lists the reasons why
-// an erasure may be incomplete, in the format of audit.Confirmation.Gaps.
-func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
+// an erasure may be incomplete, in the format of audit.Confirmation.Gaps. `skipped` lists the
+// tables that describe no customers.
+func (f *Follower) Confirm(number uint64, outcome, gaps string, skipped ...string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	e := f.verified.find(number)
 	if e == nil {
 		return fmt.Errorf("confirm order %d: the order is unknown to this node", number)
 	}
-	e.Gaps = gaps
+	// The officer must not read "done" without learning which tables were skipped.
+	if len(skipped) > 0 && !protocol.SkippedTables.In(cmp.Or(f.announced.GetProtocol(), e.Protocol)) {
+		outcome, gaps, skipped = audit.OutcomePartial, withColumnGap(gaps), nil
+	}
+	e.Gaps, e.Skipped = gaps, joinTables(skipped)
 	f.signOutcome(e, outcome)
 	f.signal()
 	return f.verified.save()
@@ -176,7 +181,7 @@ func (f *Follower) signOutcome(e *entry, outcome string) {
 	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
 		TimeMS: f.Now().UnixMilli()}
 	if protocol.ConfirmationGaps.In(cmp.Or(f.announced.GetProtocol(), e.Protocol)) {
-		c.Gaps = e.Gaps
+		c.Gaps, c.Skipped = e.Gaps, e.Skipped
 	}
 	if last := e.Answer; last != nil && last.Outcome == outcome &&
 		(c.Gaps == "" || c.Gaps == last.Gaps) {

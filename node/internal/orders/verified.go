@@ -44,6 +44,8 @@ type entry struct {
 	// Protocol is the federation's protocol version when the order arrived. A successor needs it,
 	// because polls announce the version only to nodes that an order names.
 	Protocol uint32 `json:",omitempty"`
+	// Skipped is the value of audit.Confirmation.Skipped.
+	Skipped string `json:",omitempty"`
 
 	sentAt time.Time
 }

@@ -128,7 +128,7 @@ func (a *Adapter) AllowsBasis(b acceptance.Basis) bool {
 // Suspend destroys all personal models, and prevents training until resume is called. Every erasure
 // calls Suspend, even if the node has no rows of the customer being erased. If the models were
 // destroyed only when such rows exist, a change in predictions would reveal that the node had that
-// customer.
+// customer. The models of tables that describe no customers are kept.
 func (a *Adapter) Suspend() (resume func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -139,7 +139,7 @@ func (a *Adapter) Suspend() (resume func(), err error) {
 		defer a.mu.Unlock()
 		a.suspended--
 		a.wakeUp()
-	}, a.keepOnly(func(*entry) bool { return false })
+	}, a.keepOnly((*entry).hasNoCustomers, a.filesWithoutCustomers()...)
 }
 
 // Prune destroys each personal model whose release is no longer in use, or whose table has had rows
@@ -165,13 +165,13 @@ func (a *Adapter) isCurrent(e *entry) bool {
 func (e *entry) isErased() bool { return e.source != nil && e.source.Erased() }
 
 // keepOnly removes from a.entries every training result for which the callback returns false. It
-// then destroys all personal model files except those of the remaining results. The caller must
-// hold a.mu.
-func (a *Adapter) keepOnly(keeps func(*entry) bool) error {
+// then destroys all personal model files except those of the remaining results and the spared ones.
+// The caller must hold a.mu.
+func (a *Adapter) keepOnly(keeps func(*entry) bool, spared ...string) error {
 	next := maps.Clone(*a.entries.Load())
 	maps.DeleteFunc(next, func(_ string, e *entry) bool { return !keeps(e) })
 	a.entries.Store(&next)
-	return a.destroyOthers(next)
+	return a.destroyOthers(next, spared...)
 }
 
 // put adds a training result to a.entries, which makes its personal model available for

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"choir.example/internal/platform/shred"
@@ -90,18 +91,23 @@ func (a *Adapter) save(e *entry) error {
 	return file.WriteJSON(e.savedModel)
 }
 
-// destroyOthers destroys all personal model files, except those of the models in `entries`.
-func (a *Adapter) destroyOthers(entries map[string]*entry) (err error) {
+// destroyOthers destroys all personal model files, except those of the models in `entries` and
+// the spared ones.
+func (a *Adapter) destroyOthers(entries map[string]*entry, spared ...string) (err error) {
 	kept := map[string]bool{}
 	for name, e := range entries {
 		kept[fileName(name)] = e.Model != nil
 	}
-	// Glob fails only for a malformed pattern
-	names, _ := fs.Glob(os.DirFS(a.Dir), filePrefix+"*"+fileSuffix)
-	for _, name := range names {
-		if !kept[name] {
+	for _, name := range a.savedFiles() {
+		if !kept[name] && !slices.Contains(spared, name) {
 			err = errors.Join(err, shred.File(filepath.Join(a.Dir, name)))
 		}
 	}
 	return err
+}
+
+func (a *Adapter) savedFiles() []string {
+	// Glob fails only for a malformed pattern
+	names, _ := fs.Glob(os.DirFS(a.Dir), filePrefix+"*"+fileSuffix)
+	return names
 }

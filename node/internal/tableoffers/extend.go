@@ -22,6 +22,7 @@ import (
 func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, error) {
 	next := withColumns(own, offered)
 	next.Grow, next.TestSplit = own.Grow || offered.Grow, own.TestSplit || offered.TestSplit
+	next.NoCustomers = own.NoCustomers && schemas.CustomerColumn(next) == ""
 	if schemas.LabelDelay(own) < schemas.LabelDelay(offered) {
 		next.LabelDelay = offered.LabelDelay
 	}
@@ -112,6 +113,9 @@ func describe(was, now *schemas.Schema) (lines []string) {
 	}
 	if now.Grow && !was.Grow {
 		lines = append(lines, "grow: imports may add values and widen ranges")
+	}
+	if was.NoCustomers && !now.NoCustomers {
+		lines = append(lines, "remove noCustomers: erasures no longer skip the table")
 	}
 	if now.TestSplit && !was.TestSplit {
 		lines = append(lines, "testSplit: imports reserve some rows for choir node compare")

@@ -43,6 +43,9 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 	if err != nil {
 		return nil, WithHint(err)
 	}
+	if err := from.declareNoCustomers(d.Schema); err != nil {
+		return nil, err
+	}
 	printWarnings(t, d)
 	noteLanguages(d, found, file, d.How)
 	explainChoices(t, d, from.DraftFlags, guessedPositive(how, d.How))
@@ -173,6 +176,9 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	if s.Grow {
 		w.line("grow: ", true, "accept new categories and wider ranges on import; the new values stay "+
 			"on the node, unless their column is shareable")
+	}
+	if s.NoCustomers {
+		w.line("noCustomers: ", true, "no row describes a customer, so erasures skip this table")
 	}
 	if s.TestSplit {
 		w.line("testSplit: ", true, "reserve some rows for choir node compare")

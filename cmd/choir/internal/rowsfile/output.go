@@ -93,6 +93,8 @@ type SchemaSource struct {
 	Dated   bool   // keep a date column even if a few of its values are invalid
 	// ForTable makes Draft set the key, the owner column and the shareable lists, like DraftShared.
 	ForTable bool
+	// NoCustomers makes Draft declare that the rows describe no customers.
+	NoCustomers bool
 
 	// Review, if not nil, is called by DraftShared before it explains the schema and formats it as
 	// text. The shops have their format options by then. It may change an inferred draft.

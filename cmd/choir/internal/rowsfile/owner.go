@@ -41,10 +41,11 @@ func (from SchemaSource) checkOwner(s *schemas.Schema) error {
 func explainOwner(t *cli.Terminal, d *infer.Draft, flag string) {
 	owners := ownerNames(d.Schema)
 	if owners == nil {
-		if flag != infer.None {
+		if flag != infer.None && !d.Schema.NoCustomers {
 			fmt.Fprintln(t.Err, "note: the schema has no owner column, so a customer's rows cannot be "+
 				"erased; if a column identifies customers, select it with --owner COLUMN")
 		}
+		suggestNoCustomers(t, d.Schema)
 		return
 	}
 	const note = "choir data show and choir data erase use this column to find a customer's rows"

@@ -73,6 +73,7 @@ func (f TableFlag) setSchema(
 	}
 	name := cmp.Or(f.Table, schema.Name)
 	var read []string
+	noCustomers := false
 	if hasTable(all, name) {
 		table := h
 		// Select the table by name only if there are several. A node that runs an older version of
@@ -86,6 +87,11 @@ func (f TableFlag) setSchema(
 		}
 		if hasRows(all, name) {
 			read = ignoredButStored(held, schema)
+		}
+		// A routine import or a new invitation must not undo the owner's declaration.
+		noCustomers = held.NoCustomers
+		if widen && noCustomers && schemas.CustomerColumn(schema) == "" {
+			schema.NoCustomers = true
 		}
 		if widen && !f.MayShare {
 			keepUnshared(t, held, schema)
@@ -109,6 +115,7 @@ func (f TableFlag) setSchema(
 	} else if err != nil {
 		return nil, err
 	}
+	reportNoCustomers(t.Err, name, noCustomers, schema.NoCustomers)
 	for _, column := range read {
 		fmt.Fprintf(t.Err, "warning: table %s still reads column %s, which the schema ignores; %s\n",
 			name, column, ignoreHint)

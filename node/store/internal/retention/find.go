@@ -20,6 +20,8 @@ type Owned struct {
 	Tables []OwnedRows `json:"tables"` // all tables with an owner column, sorted by name
 	// Unowned lists the tables without an owner column, which cannot be searched.
 	Unowned []string `json:"tables_without_owner"`
+	// Skipped lists the tables that describe no customers, according to their schemas.
+	Skipped []string `json:"tables_without_customers,omitempty"`
 	// Colliding lists the tables with an owner column that is hashed to so few values that
 	// different owners share a value. Such a column is not searched.
 	Colliding []string `json:"tables_with_colliding_owners,omitempty"`
@@ -194,9 +196,12 @@ func (n Node) searchAll(ctx context.Context, o *Owned, values bool) error {
 		}
 		schema := t.Table.Schema()
 		owners := forget.OwnersOf(schema)
-		if len(collidingOwners(schema)) > 0 {
+		switch {
+		case schema.NoCustomers:
+			o.Skipped = append(o.Skipped, t.Name)
+		case len(collidingOwners(schema)) > 0:
 			o.Colliding = append(o.Colliding, t.Name)
-		} else if len(owners) == 0 {
+		case len(owners) == 0:
 			o.Unowned = append(o.Unowned, t.Name)
 		}
 		if len(owners) == 0 {
@@ -286,6 +291,9 @@ func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 func (o *Owned) InPredictions(
 	model string, schema *schemas.Schema,
 ) func(id func() string, at time.Time, row schemas.Row) bool {
+	if slices.Contains(o.Skipped, schema.Name) && schemas.CustomerColumn(schema) == "" {
+		return func(func() string, time.Time, schemas.Row) bool { return false }
+	}
 	owners := forget.OwnersOf(schema)
 	shared := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool {
 		return r.Name == schema.Name && r.Count > 0 && forget.SharesHistories(schema)

@@ -30,8 +30,8 @@ func (eraseCommand) Help() string {
 and blocks the customer's earlier rows from later imports and restores. If the node is killed during
 the erasure, it finishes the erasure at its next start. The command warns if some rows may have been
 missed, and exits with code 1 if a table cannot be searched. Older backups still contain the rows,
-and federated models do not change. Personal models are destroyed and retrained. See
-docs/how-to/retention.md.
+and federated models do not change. Personal models are destroyed and retrained. Tables that are
+declared with choir data schema --no-customers are skipped. See docs/how-to/retention.md.
 
 In a choir up directory, the command acts on one shop, which is the first shop unless you pass
 --node. Without --node, if another shop holds the id, the command erases nothing, names that shop

@@ -61,6 +61,10 @@ func runOwnerQuery(
 // cause. If the customer has a tombstone, it also prints which rows can no longer be imported.
 // `shop` is the value of --node.
 func printLimits(w io.Writer, o *store.Owned, shop string) {
+	if len(o.Skipped) > 0 {
+		fmt.Fprintln(w, "tables skipped, because they are declared to describe no customers:",
+			strings.Join(o.Skipped, ", "))
+	}
 	for _, gap := range o.Gaps() {
 		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, shop))
 	}
@@ -74,7 +78,7 @@ func printLimits(w io.Writer, o *store.Owned, shop string) {
 // given shop.
 func gapHint(gap, shop string) string {
 	fix := oversight.GapOf(gap).Fix
-	if shop != "" && (gap == audit.GapRows || gap == audit.GapDamage) {
+	if shop != "" && (gap == audit.GapColumn || gap == audit.GapRows || gap == audit.GapDamage) {
 		fix += " --node " + shop
 	}
 	return fix

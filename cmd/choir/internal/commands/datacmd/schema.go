@@ -31,6 +31,8 @@ type schemaCommand struct {
 	All    bool   `help:"Also show rare values and values that look like personal data. If a table sets grow: true, imports can add such values to its schema."`
 	Draft  string `help:"Infer and print a draft schema for a CSV, JSON Lines, Parquet or .xlsx file, or for a directory of Parquet files or images. No node is needed." placeholder:"FILE" type:"path"`
 
+	NoCustomers bool `help:"Declare that the table or draft describes no customers, as with daily totals. Erasures then skip the table."`
+
 	Label   string `help:"For --draft: the column to predict. Default: inferred from the data." placeholder:"COLUMN" group:"Label and time:"`
 	NodesBy string `help:"For --draft: a column that identifies each row's node. The schema ignores this column." placeholder:"COLUMN" group:"Columns:"`
 	Encoder string `help:"For --draft: the name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME" group:"Columns:"`
@@ -62,6 +64,9 @@ Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 // Run shows, sets or drafts a schema.
 func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
+	case c.NoCustomers && (c.Accept || c.File != "" || rowsfile.IsImageFolder(c.Draft)):
+		return usererr.Usage("--no-customers applies to an existing table or to the draft of a file",
+			"create the table first, or add noCustomers: true to its schema file")
 	case c.Accept && (c.File != "" || c.Draft != "" || c.All || c.Given() ||
 		c.Format+c.Label+c.NodesBy+c.Encoder != "" || c.Flags != rowsfile.Flags{}):
 		return usererr.Usage("--accept gets the schema from the coordinators, so it takes no file "+
@@ -83,7 +88,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return c.draftFolder(t)
 	case c.Draft != "":
 		d, err := rowsfile.Draft(t, rowsfile.SchemaSource{File: c.Draft, Format: c.Format,
-			Flags: &c.Flags, DraftFlags: c.DraftFlags, ForTable: true,
+			Flags: &c.Flags, DraftFlags: c.DraftFlags, ForTable: true, NoCustomers: c.NoCustomers,
 			Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy}})
 		if err == nil {
 			err = d.SetEncoder(t, c.Encoder, c.Draft)
@@ -107,6 +112,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	defer func() { err = errors.Join(err, done()) }()
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	h, schema, err := c.SchemaOf(ctx, t, h, c.File, false)
+	if err == nil && schema != nil && c.NoCustomers {
+		schema, err = tableimport.DeclareNoCustomers(ctx, h)
+	}
 	if err == nil && schema != nil && c.Zone != "" {
 		schema, err = tableimport.SetZone(ctx, t.Err, h, c.Zone)
 	}
@@ -144,6 +152,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if schema.Baskets {
 		fmt.Fprintln(t.Out, "baskets: true; the rows of one order, or of one customer and time, form "+
 			"a basket")
+	}
+	if schema.NoCustomers {
+		fmt.Fprintln(t.Out, "noCustomers: true; erasures skip this table")
 	}
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+

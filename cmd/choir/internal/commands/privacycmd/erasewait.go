@@ -84,6 +84,9 @@ func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) er
 	if len(o.OnlyID) > 0 {
 		object["only_id_searched"] = o.OnlyID
 	}
+	if len(o.Skipped) > 0 {
+		object["skipped_tables"] = o.Skipped
+	}
 	older := ""
 	if len(o.Unchecked) > 0 {
 		object["unchecked"] = o.Unchecked

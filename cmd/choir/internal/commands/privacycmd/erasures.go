@@ -45,6 +45,8 @@ type erasureStatus struct {
 	// Unchecked lists the nodes that confirmed the erasure under the weaker rules of an older
 	// version. Those rules check only that every table has an owner column.
 	Unchecked []string `json:"unchecked,omitempty"`
+	// Skipped names, by node, the tables that their owner declared to describe no customers.
+	Skipped map[string]string `json:"skipped_tables,omitempty"`
 }
 
 // Run lists erasures.
@@ -74,7 +76,7 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			continue
 		}
 		e := erasureStatus{o.Number, o.By, time.UnixMilli(o.TimeMS).UTC(), o.Reason, o.Repeats,
-			o.Nodes, p.Outstanding, p.Coverage, p.Unchecked}
+			o.Nodes, p.Outstanding, p.Coverage, p.Unchecked, p.Skipped}
 		all, listed = append(all, e), append(listed, p)
 		done := fmt.Sprintf("%d of %d%s", int(status.Asked)-len(status.Outstanding), status.Asked,
 			describeCoverage(p.Coverage))
@@ -140,10 +142,16 @@ func orderProgress(o *audit.Order, status *choirv1.OrderStatus) oversight.Order 
 			oversight.Outstanding{Node: n.Name, Outcome: n.Outcome, Revoked: n.Revoked, Gaps: n.Gaps})
 	}
 	return oversight.Order{Number: o.Number, Nodes: o.Nodes, Outstanding: open,
+		Skipped:   status.Skipped,
 		Unchecked: oversight.Unchecked(o.Nodes, status.Checked, open)}.WithCoverage(o)
 }
 
 func printAdvice(t *cli.Terminal, orders ...oversight.Order) {
+	for _, o := range orders {
+		if text := o.DescribeSkipped(); text != "" {
+			fmt.Fprintln(t.Err, text)
+		}
+	}
 	for _, line := range oversight.Advice(orders...) {
 		fmt.Fprintln(t.Err, line)
 	}

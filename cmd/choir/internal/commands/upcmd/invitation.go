@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/dialects"
@@ -45,6 +46,18 @@ func (j invitedJob) table() (*schemas.Schema, error) {
 	}
 	s.Complete()
 	return s, s.Validate()
+}
+
+// dropNoCustomers removes noCustomers from the schema, because only a table's owner may declare it.
+func (j *invitedJob) dropNoCustomers() error {
+	table, err := j.table()
+	if err != nil || !table.NoCustomers {
+		return err
+	}
+	table.NoCustomers = false
+	text, err := rowsfile.SchemaText(table)
+	j.Schema = string(text)
+	return err
 }
 
 // maxInvitationBytes is the maximum size of an invitation file. It is large because a schema may

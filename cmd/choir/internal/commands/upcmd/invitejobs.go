@@ -83,6 +83,8 @@ func describeInvitedJob(
 	if err != nil {
 		return out, err
 	}
-	return invitedJob{Job: j.Name, Model: spec.Model, Schema: string(text),
-		Terms: &terms{spec.Purpose, settings.Privacy, spec.MinimumCohort}}, nil
+	out = invitedJob{Job: j.Name, Model: spec.Model, Schema: string(text),
+		Terms: &terms{spec.Purpose, settings.Privacy, spec.MinimumCohort}}
+	err = out.dropNoCustomers()
+	return out, err
 }

@@ -35,6 +35,9 @@ const importedFile = "joined-files"
 func (c *JoinCommand) fillTables(ctx context.Context, m *member) error {
 	flag := localnode.Flag{Config: m.configPath()}
 	for i, j := range m.jobs() {
+		if err := j.dropNoCustomers(); err != nil {
+			return err
+		}
 		name := invitedSchemaFile
 		if i > 0 {
 			name = j.Job + "-" + name
