@@ -45,31 +45,47 @@ type OutsideRounds struct {
 type Disclosure struct {
 	Name    string `json:"name"`
 	Content string `json:"content"`
+	// Manual is true if the owner sends the information by hand, so that nothing switches it off.
+	Manual bool `json:"manual,omitempty"`
 }
 
 func newOutsideRounds() OutsideRounds {
 	return OutsideRounds{
 		Disclosures: []Disclosure{
-			{"Live metrics", "A released model's metric on the node's new rows, and the number of those " +
-				"rows and of their groups, such as orders. A node sends at most one rounded value a day, " +
-				"and each value covers at least 50 outcomes."},
-			{"Drift", "The names of columns whose distribution has shifted or differs from the rest of " +
-				"the federation, with the direction, approximate size and day of the shift. This includes " +
-				"whether a column is empty or constant in requests. No column values are sent."},
-			{"Import times", "For each table: when the last import ran, when new rows last arrived and " +
-				"when an import was last rejected (all to the hour). Also the kind of rejection and the " +
-				"usual interval between imports."},
-			{"Canary counts", "During a canary rollout: exact counts of requests and failures, and " +
-				"response times. Also the number of correct predictions and their loss, updated in steps of " +
-				"at least 10 outcomes."},
-			{"Query results", "Exact counts, sums and histograms over groups of at least 10 customers, or " +
-				"at least 10 rows if the rows have no customer id. Sent only if the node owner sets queries: " +
-				"exact. This report lists each query under Jobs."},
-			{"Trainer errors", "The last lines of output from a failed external trainer, which may " +
-				"contain rows. Sent only if the node owner enables share_errors."},
-			{"Value proposals", "New categories or items that at least 10 customers have, or 10 rows if " +
-				"the rows have no customer id. Sent only for columns that both the node owner and a plain " +
-				"job's terms mark as shareable. Added values stay in the audit log and cannot be erased."},
+			{Name: "Live metrics",
+				Content: "A released model's metric on the node's new rows, and the number of those " +
+					"rows and of their groups, such as orders. A node sends at most one rounded value a day, " +
+					"and each value covers at least 50 outcomes."},
+			{Name: "Drift",
+				Content: "The names of columns whose distribution has shifted or differs from the rest of " +
+					"the federation, with the direction, approximate size and day of the shift. This includes " +
+					"whether a column is empty or constant in requests. No column values are sent."},
+			{Name: "Import times",
+				Content: "For each table: when the last import ran, when new rows last arrived and " +
+					"when an import was last rejected (all to the hour). Also the kind of rejection and the " +
+					"usual interval between imports."},
+			{Name: "Canary counts",
+				Content: "During a canary rollout: exact counts of requests and failures, and " +
+					"response times. Also the number of correct predictions and their loss, updated in steps of " +
+					"at least 10 outcomes."},
+			{Name: "Query results",
+				Content: "Exact counts, sums and histograms over groups of at least 10 customers, or " +
+					"at least 10 rows if the rows have no customer id. Sent only if the node owner sets " +
+					"queries: exact. This report lists each query under Jobs."},
+			{Name: "Trainer errors",
+				Content: "The last lines of output from a failed external trainer, which may " +
+					"contain rows. Sent only if the node owner enables share_errors."},
+			{Name: "Value proposals",
+				Content: "New categories or items that at least 10 customers have, or 10 rows if " +
+					"the rows have no customer id. Sent only for columns that both the node owner and a plain " +
+					"job's terms mark as shareable. Added values stay in the audit log and cannot be erased."},
+			{Name: "Drafts", Manual: true,
+				Content: "A draft schema shows a party's column names, ranges, categories, items and " +
+					"classes, which then reach all parties in invitations and releases. A listed value " +
+					"needs 3 customers, or else 3 groups or 3 rows, unless the owner declares the column's " +
+					"values public. Drafts from before version 6 can list the values of a single customer. " +
+					"Owners send drafts by hand, so no policy or setting stops them, epsilon does not " +
+					"cover them, and erasures do not change them."},
 		},
 		SwitchedOff: []string{
 			"If an officer caps epsilon or requires secure aggregation, a node stops sending all of the " +

@@ -17,3 +17,15 @@ func TestDevicesSendNothingOutsideRounds(t *testing.T) {
 		}
 	}
 }
+
+func TestReportQualifiesCentralNoise(t *testing.T) {
+	records := append(baseRecords(), &audit.Enrolled{Node: device.Name([]byte("a"))})
+	for _, record := range records {
+		if terms, ok := record.(*audit.JobTerms); ok {
+			terms.Privacy = `{"protect":"node","epsilon":3,"delta":1e-5,"contributions":2}`
+		}
+	}
+	wantInSummary(t, New(records, Config{From: "1970-01-03"}), "Logged totals are per name.",
+		"!Protection: 1 job (private) used differential privacy with protect: node: the coordinators "+
+			"see each update")
+}

@@ -57,3 +57,7 @@ func TestOutsideRoundsFollowsThePolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestReportListsDrafts(t *testing.T) {
+	wantOnPage(t, New(baseRecords(), Config{}), "Drafts from before version 6")
+}

@@ -71,6 +71,9 @@ func (r *builder) node(name string) *Node {
 // addNodes adds each node to the report, with the privacy budget that it has spent according to the
 // log records read so far.
 func (r *builder) addNodes() {
+	if r.OutsideRounds.devices {
+		r.Unit += " " + oversight.DeviceTotalsNote
+	}
 	for _, s := range r.ledger.Spending(slices.Sorted(maps.Keys(r.nodes)), r.Delta) {
 		n := *r.nodes[s.Node]
 		n.Epsilon, n.Base, n.Periods = s.Epsilon, s.Base, oversight.Periods(s.Periods)

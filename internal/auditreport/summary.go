@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
@@ -86,6 +87,8 @@ func (r *builder) jobsWithRounds(is func(*Job) bool) (names []string) {
 
 func (j *Job) isQuery() bool { return j.Terms != nil && j.Terms.Question != "" }
 
+func (j *Job) trustsCoordinators() bool { return j.Privacy != nil && mechanism.Central(*j.Privacy) }
+
 // wasAnswered reports whether the job is a query and at least one node responded to it in the
 // reporting period.
 func (j *Job) wasAnswered() bool {
@@ -126,7 +129,10 @@ func (r *builder) protection() Finding {
 		had       string
 		attention bool
 	}{
-		{func(j *Job) bool { return j.Privacy != nil }, "differential privacy.", false},
+		{func(j *Job) bool { return j.Privacy != nil && !j.trustsCoordinators() },
+			"differential privacy.", false},
+		{(*Job).trustsCoordinators, "differential privacy with protect: node: the coordinators see " +
+			"each update, and are trusted to add the noise.", true},
 		{func(j *Job) bool { return j.Privacy == nil && !j.unmasked },
 			"secure aggregation but no differential privacy: sums and models may reveal rows.", true},
 		{func(j *Job) bool { return j.Privacy == nil && j.unmasked && !j.isQuery() },
@@ -213,6 +219,9 @@ func (r *builder) spending() Finding {
 			f.Text += ", for " + strings.Join(highest.Units, " or ")
 		}
 		f.Text += "."
+		if r.OutsideRounds.devices {
+			f.Text += " " + oversight.DeviceTotalsNote
+		}
 	}
 	if uncovered > 0 {
 		f.Text += fmt.Sprintf(" Jobs without differential privacy have invited %s; epsilon does not "+
@@ -257,6 +266,9 @@ func orderProgress(topic string, orders []oversight.Order) Finding {
 	if slices.ContainsFunc(orders, func(o oversight.Order) bool { return len(o.Unchecked) > 0 }) {
 		f.Attention = true
 		f.Text += " Some nodes confirmed under the weaker erasure rules of an older version of choir."
+	}
+	if slices.ContainsFunc(orders, func(o oversight.Order) bool { return len(o.Skipped) > 0 }) {
+		f.Text += " Some nodes skipped tables that, according to their owners, describe no customers."
 	}
 	return f
 }

@@ -22,7 +22,7 @@ func TestWipeBeginsOnceAndIsConfirmedAfterReopening(t *testing.T) {
 		signed  string
 	}{{errors.New("disk full"), 1, ""}, {nil, 2, ""}, {nil, 2, "done:none"}, {nil, 2, "done:none"}} {
 		signed = ""
-		q := &Queue{Confirm: func(_ uint64, outcome, gaps string) error {
+		q := &Queue{Confirm: func(_ uint64, outcome, gaps string, _ ...string) error {
 			signed = outcome + ":" + gaps
 			return nil
 		}}
