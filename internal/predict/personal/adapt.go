@@ -57,6 +57,7 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		return nil, errors.New("the release's predictions for some rows are not finite")
 	}
 	e.fitBins()
+	unfamiliar := e.findUnfamiliar()
 	train, validation := e.train.bin(e.columns), e.validation.bin(e.columns)
 	m := &Model{Label: e.label, Columns: e.columns, Groups: e.groups}
 	grow := func(b *booster, trees int) (all []tree) {
@@ -95,8 +96,11 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 	}
 	all := m.predictHeldOut(validation, &e.validation)
 	var halves [2][]heldOut
+	familiar := all[:0] // the blend does not apply to the other rows, so they must not select it
 	for i, half := range e.folds {
-		halves[half] = append(halves[half], all[i])
+		if !unfamiliar[i] {
+			halves[half], familiar = append(halves[half], all[i]), append(familiar, all[i])
+		}
 	}
 	selectOn := func(rows []heldOut) blend {
 		slices.SortStableFunc(rows, func(a, b heldOut) int { return cmp.Compare(a.group, b.group) })
@@ -104,6 +108,6 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		b.Interval = e.goal.calibrate(rows, b.prediction())
 		return b
 	}
-	m.Served, m.ByFold = selectOn(all), [2]blend{selectOn(halves[1]), selectOn(halves[0])}
+	m.Served, m.ByFold = selectOn(familiar), [2]blend{selectOn(halves[1]), selectOn(halves[0])}
 	return m, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sort"
 
 	"choir.example/internal/data/schemas"
 )
@@ -20,6 +21,8 @@ type column struct {
 	// lower bound of each bin, starting with bin 2. For other columns it holds the category of each
 	// bin, starting with bin 1.
 	Values []float32
+	// Unfamiliar holds the categories that the release knows and the node's training rows lack.
+	Unfamiliar valueSet `json:",omitempty"`
 }
 
 // columnsOf returns the columns that trees can split on, with their Values not yet set. Row owner
@@ -87,14 +90,40 @@ func (c *column) fitBins(sample []float32) {
 		slices.Sort(c.Values)
 		return
 	}
+	var tails []float32
+	if len(runs) >= binCount { // otherwise each value gets a bin
+		tails = tailThresholds(sample)
+	}
 	// Fill the bins in order, and give each an equal share of the remaining rows. A very frequent
 	// value then fills one bin, and the other bins are spread over the other values.
 	left, filled := len(sample), 0
 	for i, r := range runs {
-		free := binCount - 1 - len(c.Values)
+		free := binCount - 1 - len(tails) - len(c.Values)
 		if i > 0 && free > 1 && (filled*free >= left || len(runs)-i < free) {
 			c.Values, left, filled = append(c.Values, r.value), left-filled, 0
 		}
 		filled += r.rows
 	}
+	c.Values = append(c.Values, tails...)
+	slices.Sort(c.Values)
+	c.Values = slices.Compact(c.Values)
+}
+
+// minTailRows is the minimum number of rows beyond a tail threshold.
+const minTailRows = 10
+
+// tailThresholds returns thresholds that separate the outer 10, 20, 40, … values at both ends of a
+// sorted sample, up to the size of an ordinary bin. Tied values stay in the tail.
+func tailThresholds(sorted []float32) (all []float32) {
+	n := len(sorted)
+	for rows := minTailRows; rows < n/binCount; rows *= 2 {
+		if i := sort.Search(n, func(i int) bool { return sorted[i] > sorted[rows-1] }); i < n {
+			all = append(all, sorted[i])
+		}
+		if high := sorted[n-rows]; high > sorted[0] {
+			all = append(all, high)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }

@@ -60,7 +60,8 @@ func SupportsModel(m *model.Model) bool {
 	return SupportsSchema(m.Schema) && m.External == nil && labelOf(m).outputsMatch()
 }
 
-// Adjust converts the release's outputs for rows into the personal model's outputs, in place.
+// Adjust converts the release's outputs for rows into the personal model's outputs, in place. It
+// skips rows with a category that the release knows and the node's training rows lack.
 func (m *Model) Adjust(rows []schemas.Row, outputs []float32) {
 	m.adjust(rows, outputs, func(schemas.Row) blend { return m.Served })
 }
@@ -77,9 +78,14 @@ func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schem
 	bins, margins := make([]uint8, len(m.Columns)), make([]float32, 2*k)
 	residual, local := margins[:k], margins[k:]
 	for i, row := range rows {
+		unfamiliar := false
 		for j := range m.Columns {
 			c := &m.Columns[j]
 			bins[j] = c.bin(float32(row[c.At]))
+			unfamiliar = unfamiliar || c.Unfamiliar.has(float32(row[c.At]))
+		}
+		if unfamiliar {
+			continue
 		}
 		b, out := blendOf(row), outputs[i*width:][:width]
 		clear(residual)

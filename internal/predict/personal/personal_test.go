@@ -323,10 +323,15 @@ func TestBins(t *testing.T) {
 	for _, v := range values[:1000] {
 		rows[c.bin(v)]++
 	}
-	for bin := uint8(2); bin < binCount; bin++ {
-		if rows[bin] < 14 || rows[bin] > 18 { // 1000 in 62 bins
+	for bin := uint8(2); bin < c.bin(980); bin++ { // tail thresholds divide the others
+		if rows[bin] < 14 || rows[bin] > 18 { // 1000 in 59 bins
 			t.Errorf("bin %d has %d rows", bin, rows[bin])
 		}
+	}
+	c = column{Ordered: true}
+	c.fitBins(slices.Clone(values[:1000]))
+	if c.bin(10) != 1 || c.bin(11) != 2 || c.bin(990) != binCount-2 || c.bin(991) != binCount-1 {
+		t.Errorf("the outer ten rows have no bins of their own: %v", c.Values)
 	}
 	c = column{}
 	c.fitBins([]float32{7, 7, 7, 7, 7, 3, 9, 9, 9, 9, 9})

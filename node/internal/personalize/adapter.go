@@ -79,6 +79,8 @@ type entry struct {
 	// loaded is true if the model was read from disk after a restart. The rows may then have
 	// changed since it was trained.
 	loaded bool
+	// outdated is true if an earlier version saved the model, and it should be retrained.
+	outdated bool
 }
 
 // New returns an Adapter that has no personal models. Call Load to read the saved ones.

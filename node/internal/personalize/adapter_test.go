@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -220,4 +221,34 @@ func TestACoordinatorCannotSwitchItOnForProtectedRows(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAModelSavedWithoutUnfamiliarCategoriesIsRetrained(t *testing.T) {
+	withShop(t, Config{}, func(s *shop) {
+		s.add(100)
+		s.serve(acceptance.Basis{})
+		s.want(time.Second, "trained on 100 rows")
+		s.busy.Store(true)
+		s.restart()
+		if s.isDue(s.release) {
+			t.Error("a current model is retrained after a restart")
+		}
+		old, lacking := *s.entryOf(s.release), *s.Of(s.release)
+		lacking.Columns, old.Model = slices.Clone(lacking.Columns), &lacking
+		for i := range lacking.Columns {
+			lacking.Columns[i].Values, lacking.Columns[i].Unfamiliar = nil, nil
+		}
+		old.source = s.table.Snapshot()
+		defer old.source.Close()
+		if err := s.save(&old); err != nil {
+			t.Fatal(err)
+		}
+		s.restart()
+		s.want(0, "retraining is pending")
+		s.busy.Store(false)
+		s.want(2*checkInterval, "trained on 100 rows")
+		if s.isDue(s.release) {
+			t.Error("the model was not retrained")
+		}
+	})
 }

@@ -59,7 +59,7 @@ func (a *Adapter) Run(ctx context.Context) {
 func (a *Adapter) isDue(release *model.Model) bool {
 	e, table, now := a.entryOf(release), a.Evaluator.TableOf(release), a.Now()
 	switch {
-	case e == nil || e.table != table:
+	case e == nil || e.table != table || e.outdated:
 		return true
 	// Do not retrain before e.notBefore, unless the clock has been set back to before the last
 	// training.

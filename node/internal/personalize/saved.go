@@ -74,6 +74,7 @@ func (a *Adapter) load(used inference.ModelInUse) {
 	defer e.source.Close()
 	file, err := a.file(used.Name, e.source)
 	if err == nil && file.ReadJSON(&e.savedModel) == nil && e.Release == used && e.Model != nil {
+		e.outdated = e.Model.Upgrade(release)
 		a.put(e)
 	}
 }
