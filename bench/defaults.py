@@ -244,6 +244,7 @@ def main() -> int:
                 for v, r in zip(values, results)
             )
         line += f"; served {np.mean([r['figures']['served_' + t.figure] for r in results]):.4f}"
+        line += f"; upload {np.mean([r['bytes_up'] for r in results]) / 1e6:.2f} MB"
         if "calibration_error" in results[0]["figures"]:
             errors = [r["figures"]["calibration_error"] for r in results]
             line += f"; calibration error {np.mean(errors):.4f}"

@@ -20,7 +20,8 @@ type Settings struct {
 	// model architecture; default: one that suits the schema
 	Architecture model.Architecture `json:"architecture" yaml:"architecture"`
 	// encoding of numeric features: standard (one standardised input), piecewise (piecewise linear
-	// between quantiles), raw (the value itself), or bins (for trees); see docs/reference/schema.md
+	// between quantiles), raw (the value itself), or for trees tail-bins or bins; see
+	// docs/reference/schema.md
 	Inputs string        `json:"inputs,omitempty" yaml:"inputs"`
 	Local  LocalSettings `json:"local" yaml:"local"` // local training on each node
 	// federated learning strategy; see docs/reference/strategies.md

@@ -38,6 +38,8 @@ const (
 	failedStepFile = "lost.json"
 	// inputsFile, inside testbedDir, holds the digests of the run's inputs.
 	inputsFile = "inputs.json"
+	// tailsFile, inside testbedDir, exists if the run's trees have tail thresholds by default.
+	tailsFile = "tails"
 )
 
 // Founded reports whether a run's directory (RunConfig.Dir) contains a saved federation from which
@@ -76,7 +78,7 @@ func (t *trial) openRunDir() (_ *runDir, err error) {
 		testbed:    filepath.Join(t.cfg.Dir, testbedDir), run: identity, resumed: Founded(t.cfg.Dir),
 		close: func() error { unlock(); return nil },
 	}
-	if err := s.prepare(t.cfg.Dir, t.result.Inputs); err != nil {
+	if err := s.prepare(t.cfg.Dir, t.result.Inputs, t.tails); err != nil {
 		unlock()
 		return nil, err
 	}
@@ -88,8 +90,8 @@ func (t *trial) openRunDir() (_ *runDir, err error) {
 }
 
 // prepare rejects a directory that contains unrelated files, and removes any files left by an
-// interrupted start. For a new run, it records the digests of the inputs.
-func (s *runDir) prepare(dir string, inputs map[string]string) error {
+// interrupted start. For a new run, it records the digests of the inputs, and trial.tails.
+func (s *runDir) prepare(dir string, inputs map[string]string, tails bool) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("run in %s: %w", dir, err)
@@ -106,6 +108,9 @@ func (s *runDir) prepare(dir string, inputs map[string]string) error {
 		return os.MkdirAll(s.testbed, 0o700)
 	}
 	err = errors.Join(os.RemoveAll(s.testbed), os.MkdirAll(s.testbed, 0o700))
+	if err == nil && tails {
+		err = seal.WriteFile(filepath.Join(s.testbed, tailsFile), nil)
+	}
 	if err != nil || inputs == nil {
 		return err
 	}

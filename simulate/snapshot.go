@@ -30,6 +30,7 @@ type Snapshot struct {
 
 	identity string    // hash of the experiment and its seed
 	planned  *int      // Experiment.Rounds; nil in snapshots from older versions
+	tails    bool      // see trial.tails
 	global   []float32 // parameters of the global model at the end of the round
 	// state that the strategy keeps on the coordinators between rounds
 	state [][]float32
@@ -61,6 +62,7 @@ type snapshotHeader struct {
 	Round      int    `json:"round"`
 	Identity   string `json:"identity"`
 	Planned    *int   `json:"planned_rounds,omitempty"`
+	Tails      bool   `json:"tails,omitempty"`
 	Result     Result `json:"result"`
 	Parameters int    `json:"parameters"` // length of each vector in the snapshot
 	State      int    `json:"state"`      // number of server state vectors
@@ -88,6 +90,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 		Round: s.Round, Identity: s.identity, Result: s.Result, Parameters: len(s.global),
 		State: len(s.state), Nodes: slices.Sorted(maps.Keys(s.clientStates)), Async: s.async,
 		Compared: s.bestRound, Steps: s.steps, Differences: s.diffSizes, Planned: s.planned,
+		Tails: s.tails,
 	}
 	vectors := append([][]float32{s.global}, s.state...)
 	for _, node := range h.Nodes {
@@ -182,7 +185,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		// The run uses real coordinators and nodes (fidelity: system). They store the model and all
 		// other state themselves, so the snapshot contains no vectors.
 		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
-			diffSizes: h.Differences}, nil
+			diffSizes: h.Differences, tails: h.Tails}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, ErrTorn
 	// Reject a header that lists more node state than the body can hold. The check divides, because
@@ -205,7 +208,7 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	}
 	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 		clientStates: map[int][][]float32{}, steps: h.Steps, diffSizes: h.Differences,
-		nodeStates: states, strategy: h.Strategy, planned: h.Planned}
+		nodeStates: states, strategy: h.Strategy, planned: h.Planned, tails: h.Tails}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
 		s.clientStates[node] = take(h.Memory)
@@ -316,7 +319,7 @@ func (t *trial) saveSnapshot(s *Snapshot) (err error) {
 	if s.identity, err = t.identity(); err != nil {
 		return err
 	}
-	s.diffSizes, s.planned = t.diffSizes, new(t.exp.Rounds)
+	s.diffSizes, s.planned, s.tails = t.diffSizes, new(t.exp.Rounds), t.tails
 	s.Result = *t.timedResult()
 	if t.validator != nil {
 		s.bestRound = new(t.validator.bestRoundState)

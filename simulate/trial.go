@@ -68,6 +68,7 @@ type trial struct {
 	lastModel []float32
 
 	diffSizes diffSizes
+	tails     bool // whether trees have tail thresholds by default; see chooseInputs
 
 	heldSnapshot *Snapshot // state after the last finished round; see holdsSnapshots
 
@@ -147,7 +148,9 @@ const sequenceNote = "this experiment trains a sequence model and scores the nex
 // makeFeatures converts rows to the model's input features.
 func (t *trial) makeFeatures() error {
 	t.result.Notes = append(t.result.Notes, t.data.Warnings...)
-	view, err := jobspec.View(t.exp.settings(), t.data.Schema)
+	settings := t.exp.settings()
+	settings.Inputs = t.chooseInputs()
+	view, err := jobspec.View(settings, t.data.Schema)
 	if err == nil && view != nil {
 		t.data, err = t.data.WithInputsByBatch(view.Inputs())
 	}

@@ -39,6 +39,8 @@ type Basis struct {
 	// updates. It applies only to tree models that use adaptive quantisation. Experiments leave it
 	// false.
 	Coarse bool
+	// Tails, if true, makes inputs default to "tail-bins" for trees that start from scratch.
+	Tails bool
 	// Sequences, if true, keeps the basket recommender from being the default. Experiments set it,
 	// because their nodes hold feature vectors rather than purchase logs.
 	Sequences bool
@@ -73,6 +75,9 @@ func (d Description) Complete(b Basis) Description {
 	}
 	if b.Coarse && HasCodec(&d.Settings) && d.Architecture.Name == model.TreesName {
 		d.Compression.Histograms = cmp.Or(d.Compression.Histograms, family.CoarseHistograms)
+	}
+	if b.Tails && d.Start == "" && d.Architecture.Name == model.TreesName {
+		d.Inputs = cmp.Or(d.Inputs, schemas.InputsTailBins)
 	}
 	d.completeCentral(b)
 	d.completeDeviceRounds(b)

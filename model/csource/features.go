@@ -61,7 +61,7 @@ func (p *program) number(t *schemas.Statistics, f field, to string, zero []bool)
 		value += " - " + p.double(pieces.Origin)
 	}
 	inputs := t.Schema().Inputs()
-	if inputs == schemas.InputsBins && pieces == nil { // the level or scale of a series
+	if t.Schema().Bins() != nil && pieces == nil { // the level or scale of a series
 		inputs = schemas.InputsStandard
 	}
 	switch inputs {
@@ -70,8 +70,9 @@ func (p *program) number(t *schemas.Statistics, f field, to string, zero []bool)
 			value = "$log1p(" + value + ")"
 		}
 		p.emit("$standard(%s, %s, %s);", to, value, p.doubles(t.Standardisation(f.index)))
-	case schemas.InputsBins:
-		p.emit("$bin(%s, %s, %s, %d);", to, value, p.floats(pieces.Edges), len(pieces.Edges))
+	case schemas.InputsBins, schemas.InputsTailBins:
+		starts := schemas.BinStarts(t, f.index)
+		p.emit("$bin(%s, %s, %s, %d);", to, value, p.floats(starts), len(starts))
 	case schemas.InputsPiecewise:
 		ramps, flag := len(pieces.Slopes), len(zero)-1
 		for i := ramps; i < len(zero); i++ {
@@ -104,7 +105,7 @@ func (p *program) oneHot(t *schemas.Statistics, f field, to string) {
 	switch s := t.Schema(); {
 	case schemas.IsRaw(s):
 		p.emit("$index(%s, %s, %s);", to, index, p.missingInput(t, f))
-	case s.Inputs() == schemas.InputsBins:
+	case s.Bins() != nil:
 		p.emit("$index(%s, %s + 1, 0);", to, index)
 	case s.Inputs() == schemas.InputsStandard && f.Kind == schemas.Boolean:
 		p.emit("$index(%s, %s, 0);", to, index)

@@ -209,12 +209,12 @@ func models(t *testing.T) map[string]*model.Model {
 		"refusing":      newModel(mixed(number), schemas.InputsStandard, wideDeep),
 		"raw":           newModel(small, schemas.InputsRaw, perceptron),
 		"trees":         newModel(mixed(boolean), schemas.InputsBins, boosted),
-		"trees_classes": newModel(plain(classes), schemas.InputsBins, boosted),
+		"trees_classes": newModel(plain(classes), schemas.InputsTailBins, boosted),
 		"trees_window":  newModel(plain(number), schemas.InputsBins, withWindow(boosted)),
 		"trees_none":    newModel(plain(number), schemas.InputsBins, model.Architecture{Name: "trees"}),
 		"hostile":       hostileModel(hostileNames),
 		"history":       newModel(historySchema(), schemas.InputsPiecewise, perceptron),
-		"forecast":      newModel(forecastSchema(), schemas.InputsBins, withWindow(boosted)),
+		"forecast":      newModel(forecastSchema(), schemas.InputsTailBins, withWindow(boosted)),
 		"history_trees": newModel(historySchema(), schemas.InputsBins, boosted),
 	}
 	all["standard"].Alert, all["piecewise"].Unsure = .5, .42

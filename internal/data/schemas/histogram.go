@@ -50,18 +50,28 @@ func position(x, origin float64) float32 {
 }
 
 // countIn adds the value x to a histogram. The caller must first convert the value with `position`.
-func countIn(histogram []int64, x float32) {
+func (v view) countIn(histogram []int64, x float32) {
 	if x >= minWhole && x < minWhole+wholes && x == float32(int(x)) {
 		histogram[int(x)-minWhole]++
 		return
 	}
-	key := math.Float32bits(x) ^ 1<<31
-	if x < 0 {
-		key = ^math.Float32bits(x)
-	}
+	key := v.separateSigns(keyOf(x))
 	for level := range levels {
-		histogram[wholes+level*levelLen+int(key>>shiftOf(level))%levelLen]++
+		histogram[counterOf(key, level)]++
 	}
+}
+
+// keyOf returns the bits of x, changed to sort like the values.
+func keyOf(x float32) uint32 {
+	if x < 0 {
+		return ^math.Float32bits(x)
+	}
+	return math.Float32bits(x) | 1<<31
+}
+
+// counterOf returns the index of a key's counter at one level of a histogram.
+func counterOf(key uint32, level int) int {
+	return wholes + level*levelLen + int(key>>shiftOf(level))%levelLen
 }
 
 // shiftOf returns how many bits to shift a value's sort key to the right to get its histogram cell
@@ -117,7 +127,7 @@ const minCellShare = 1.0 / 2048
 // atomsOf decodes a validated histogram into weighted points (atoms), in increasing order. It
 // divides each cell's count among the cell's subcells, in proportion to the subcells' counters. The
 // result is only approximate if a subcell shares its counter with another non-empty cell.
-func (c *Column) atomsOf(histogram []int64, values int64) (atoms []atom) {
+func (c *Column) atomsOf(v view, histogram []int64, values int64) (atoms []atom) {
 	origin := c.origin()
 	low, high := position(c.Min, origin), position(c.Max, origin)
 	// `add` appends a weighted point. It clamps the point to the column's range, because a
@@ -128,7 +138,7 @@ func (c *Column) atomsOf(histogram []int64, values int64) (atoms []atom) {
 	var unfold func(level int, cell uint32, count float64)
 	unfold = func(level int, cell uint32, count float64) {
 		if level == levels-1 || level > 0 && count < max(2, float64(values)*minCellShare) {
-			add(lowerEnd(cell<<shiftOf(level)), count)
+			add(lowerEnd(v.separateSigns(cell<<shiftOf(level))), count)
 			return
 		}
 		parts, all := histogram[wholes+(level+1)*levelLen+int(cell%16)*16:][:16], int64(0)

@@ -284,7 +284,7 @@ func FuzzHistograms(f *testing.F) {
 			x := math.Float32frombits(uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16 | uint32(b[3])<<24)
 			rows = append(rows, Row{min(max(float64(x), low), high), 0})
 			if x == x {
-				countIn(lies, x*float32(math.Inf(1)))
+				view{}.countIn(lies, x*float32(math.Inf(1)))
 			}
 		}
 		for _, inputs := range []string{InputsPiecewise, InputsBins} {

@@ -16,7 +16,7 @@ type Pieces struct {
 	//
 	// Bins are numbered from 1, so Edges[k] is the start of bin k+1. Bin 1 also holds all values
 	// below Edges[0]. Ramps are numbered from 0. Ramp k is a model input that rises linearly
-	// between Edges[k] and Edges[k+1].
+	// between Edges[k] and Edges[k+1]. InputsTailBins skips some bin numbers; see BinStarts.
 	Edges []float32
 	// Centres and Slopes define the segments (ramps) of a piecewise linear encoding. Each segment
 	// gives one model input, (x − centre)·slope, where the value x is first clamped to the
@@ -183,7 +183,7 @@ func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int)
 				x[v.ramps] = p.Missing
 			}
 		case v.bins > 0:
-			x[0] = float32(k + 1)
+			x[0] = float32(p.binNumber(v, k))
 		default:
 			copy(x, p.atEdges[k*ramps:][:ramps])
 			if k < ramps {
@@ -197,7 +197,7 @@ func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int)
 // x, which must be zeroed. The value must already have p.Origin subtracted.
 func (p *Pieces) write(v view, at float32, x []float32) {
 	if v.bins > 0 {
-		x[0] = float32(p.bin(at) + 1)
+		x[0] = float32(p.binNumber(v, p.bin(at)))
 		return
 	}
 	for k := range p.Slopes {

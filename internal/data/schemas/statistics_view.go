@@ -46,7 +46,7 @@ func (s *Schema) collectView(sums []int64, rows []Row) {
 		origin := s.Columns[i].origin()
 		for _, row := range rows {
 			if x := row[places[i]]; !math.IsNaN(x) {
-				countIn(sums, position(x, origin))
+				s.view.countIn(sums, position(x, origin))
 			}
 		}
 		sums = sums[histogramLen:]
@@ -99,9 +99,12 @@ func (t *Statistics) cutAtQuantiles(histograms []int64) error {
 		if err := checkHistogram(histogram, values); err != nil {
 			return nil, err
 		}
-		atoms := c.atomsOf(histogram, values)
+		atoms := c.atomsOf(v, histogram, values)
 		if values == 0 {
 			atoms = []atom{{0, 1}}
+		}
+		if v.tails {
+			return v.tailBinsOf(atoms, histogram, values), nil
 		}
 		if v.bins > 0 {
 			return binsOf(atoms, v.bins), nil

@@ -27,6 +27,8 @@ const (
 	// InputsBins encodes each number, boolean or category as one input: its bin number, or 0 if the
 	// value is missing.
 	InputsBins = "bins"
+	// InputsTailBins is like InputsBins, but has finer bins for a number's extreme values.
+	InputsTailBins = "tail-bins"
 	// InputsRaw passes a number unchanged, a boolean as 0 or 1, and a category as its index, as
 	// imported models expect. Missing values are imputed.
 	InputsRaw = "raw"
@@ -43,10 +45,11 @@ const (
 	rampsInAll = 2048
 )
 
-// view describes how a schema's columns are encoded as model inputs. At most one field is set, and
-// the zero value means standard inputs.
+// view describes how a schema's columns are encoded as model inputs. The fields of at most one
+// encoding are set, and the zero value means standard inputs.
 type view struct {
 	ramps, bins int    // maximum number of linear segments, or of bins, per numeric column
+	tails       bool   // whether the bins are those of InputsTailBins
 	raw         string // InputsRaw or InputsRawNaN
 	// `texts` is true if text columns are passed to the model as their stored text (see
 	// textvalue.Inputs). All other columns then use the standard encoding.
@@ -66,14 +69,15 @@ func (s *Schema) WithInputs(name string) (*Schema, error) {
 	case "", InputsStandard:
 	case InputsPiecewise:
 		v.view.ramps = min(max(rampsInAll/max(s.numbers(), 1), 2), maxRamps)
-	case InputsBins:
-		v.view.bins = maxBins
+	case InputsBins, InputsTailBins:
+		v.view.bins, v.view.tails = maxBins, name == InputsTailBins
 	case InputsRaw, InputsRawNaN:
 		v.view.raw = name
 	case textvalue.Inputs:
 		v.view.texts = slices.ContainsFunc(v.Columns, func(c Column) bool { return c.keepsForTrainer() })
 	default:
-		return nil, setting.Errorf("inputs", " is %.40q; expected standard, piecewise, bins or raw", name)
+		return nil, setting.Errorf("inputs",
+			" is %.40q; expected standard, piecewise, bins, tail-bins or raw", name)
 	}
 	if v.view == s.view {
 		return s, nil
@@ -99,6 +103,8 @@ func (s *Schema) Inputs() string {
 	switch {
 	case s.view.ramps > 0:
 		return InputsPiecewise
+	case s.view.tails:
+		return InputsTailBins
 	case s.view.bins > 0:
 		return InputsBins
 	case s.view.texts:
@@ -110,14 +116,14 @@ func (s *Schema) Inputs() string {
 // Bin describes a model input whose value is a bin number.
 type Bin struct {
 	// Count is the number of bins. The input is an integer from 1 to Count, or 0 for a missing
-	// value. A numeric column with few distinct values leaves the last bins empty. Count is 0 for
+	// value. A numeric column with few distinct values leaves some bins empty. Count is 0 for
 	// the inputs of an id, text or sequence column, and for the level and scale of a series.
 	Count   int
 	Ordered bool // whether a higher bin holds higher values
 }
 
 // Bins returns a description of each model input. It returns nil unless the schema uses the
-// encoding [InputsBins].
+// encoding [InputsBins] or [InputsTailBins].
 func (s *Schema) Bins() (bins []Bin) {
 	if s.view.bins == 0 {
 		return nil

@@ -43,14 +43,14 @@ func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 	switch inputs := view.Inputs(); {
 	case inputs == f.Inputs && inputs == schemas.InputsRawNaN:
 		return view, nil
-	case inputs == f.Inputs:
+	case inputs == f.Inputs, inputs == schemas.InputsTailBins && f.Inputs == schemas.InputsBins:
 		needs = capability.Part{Key: f.Key, Name: f.Name, Needs: capability.Histograms,
 			Instead: f.Instead}
 	case f.Inputs != "":
 		return nil, setting.At("inputs", &capability.ConflictError{Part: needs.Or(""),
 			Other:   f,
 			Missing: "a model that accepts inputs other than " + f.Inputs})
-	case inputs == schemas.InputsBins || inputs == schemas.InputsRawNaN || inputs == textvalue.Inputs:
+	case view.Bins() != nil || inputs == schemas.InputsRawNaN || inputs == textvalue.Inputs:
 		return nil, setting.Errorf("inputs",
 			" is %s, which %s cannot read; expected standard, piecewise or raw", inputs, f.Name)
 	// Standard and raw inputs need no histograms from the nodes, so there is nothing more to check.

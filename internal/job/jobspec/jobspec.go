@@ -61,6 +61,7 @@ func Needs(s *fedavg.Settings) uint32 {
 		protocol.LocalControls.NeededIf(s.Local.Steps != 0 || s.Local.RoundDecay != 0 ||
 			s.Strategy.Name == "fedprox" && setting.IsExplicitZero(s.Strategy.Mu) ||
 			s.Strategy.Name == "q-fedavg" && setting.IsExplicitZero(s.Strategy.Q)),
+		protocol.TailThresholds.NeededIf(s.Inputs == schemas.InputsTailBins),
 		protocol.Devices.NeededIf(s.Population != ""),
 		protocol.CoarseHistograms.NeededIf(s.Compression.Histograms == family.CoarseHistograms),
 	)

@@ -11,7 +11,7 @@ import (
 )
 
 // Boosting holds the hyperparameters of gradient-boosted trees. A zero field selects the default.
-// The data set must be loaded with schemas.InputsBins.
+// The data set must be loaded with schemas.InputsTailBins or schemas.InputsBins.
 type Boosting struct {
 	// Trees is the number of trees to grow. If it is 0, early stopping on the validation set
 	// chooses the number, as it does in a federated job.

@@ -167,7 +167,7 @@ func localCandidates(d *dataset.Dataset, m *model.Model, s *nodesample.Sample) [
 	}
 	own, err := job.FromSpec(s.Job)
 	listed := slices.ContainsFunc(all, func(c candidate) bool {
-		usual := c.job.Complete(job.Basis{Schema: d.Schema, Sequences: true})
+		usual := c.job.Complete(job.Basis{Schema: d.Schema, Tails: true, Sequences: true})
 		return reflect.DeepEqual(usual.Architecture, own.Architecture) && usual.Inputs == own.Inputs &&
 			reflect.DeepEqual(usual.Local, own.Local)
 	})

@@ -107,7 +107,8 @@ func servedScores(ctx context.Context, c Config, f *fleet, one candidate) ([]sco
 
 // newTrial fills in the candidate's default job settings and prepares its features.
 func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
-	d := one.job.Complete(job.Basis{Schema: f.data.Schema, Codec: true, Coarse: true, Sequences: true})
+	d := one.job.Complete(job.Basis{Schema: f.data.Schema, Codec: true, Coarse: true, Tails: true,
+		Sequences: true})
 	view, err := jobspec.View(&d.Settings, f.data.Schema)
 	if err != nil {
 		return nil, err

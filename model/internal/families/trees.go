@@ -50,7 +50,7 @@ func TreesLayer(l nn.LayerSpec, s *schemas.Schema) (_ nn.LayerSpec, loss string)
 	l.Trees = cmp.Or(l.Trees, min(defaultTrees, defaultLeafValues>>l.Depth/l.Units))
 	l.Rate = cmp.Or(l.Rate, defaultRate)
 	l.Rows, l.Columns = binsOf(s)
-	l.Level = schemas.LevelInput(s)
+	l.Level, l.Tails = schemas.LevelInput(s), schemas.OuterBins(s)
 	switch {
 	case s.LabelColumn().Kind == schemas.Numeric:
 		return l, "squared"
@@ -113,8 +113,9 @@ func compileTrees(s nn.Spec) (*Compiled, error) {
 
 func treesShape(s nn.Spec, l nn.LayerSpec) (shape trees.Shape, err error) {
 	shape = trees.Shape{Trees: l.Trees, Depth: l.Depth, Bins: l.Bins, Rate: l.Rate,
-		LeafRows: l.LeafRows, Level: l.Level}
+		LeafRows: l.LeafRows, Level: l.Level, Tails: l.Tails}
 	if err := cmp.Or(CheckSingleLayer(s), CheckTrees(l),
+		nn.CheckRange("tails", l.Tails, 0, trees.MaxBins/2),
 		nn.CheckRange("level", l.Level, 0, max(len(l.Rows)-2, 0))); err != nil {
 		return shape, err
 	}
@@ -184,7 +185,7 @@ func (b boostedTrees) checkTables(s *schemas.Schema) error {
 			"architecture setting",
 			s.Label)
 	case !slices.Equal(counts, b.layer.Rows) || !slices.Equal(categories, b.layer.Columns) ||
-		b.Level != schemas.LevelInput(s):
+		b.Level != schemas.LevelInput(s) || b.Tails != schemas.OuterBins(s):
 		return errors.New("the schema's columns do not match the columns that the trees were built for")
 	}
 	return nil

@@ -86,6 +86,8 @@ type LayerSpec struct {
 	LeafRows int `json:"leaf_rows,omitempty" yaml:"leaf_rows"`
 	// For a trees layer, the input that holds the level of a series. choir derives it from the schema.
 	Level int `json:"level,omitempty" yaml:"level"`
+	// For a trees layer, the number of tail bins at each end. choir derives it from inputs.
+	Tails int `json:"tails,omitempty" yaml:"tails"`
 	// Whether a recommender may also recommend items that the customer already has. Set it on the
 	// last layer, which may be of any kind.
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
@@ -109,6 +111,9 @@ type LayerSpec struct {
 
 // Protocol returns the oldest protocol version that supports the given layers.
 func Protocol(layers []LayerSpec) uint32 {
+	if slices.ContainsFunc(layers, func(l LayerSpec) bool { return l.Tails != 0 }) {
+		return protocol.TailThresholds.Version()
+	}
 	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
 		_, isFunction := formulaFuncs[l.Activation]
 		return l.Kind == "activation" &&

@@ -18,7 +18,7 @@ func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 		x = g.Binary("Sub", x, g.Scalar(float32(p.Origin)))
 	}
 	if s.Inputs() != schemas.InputsPiecewise {
-		return g.Op("Where", []string{missing, g.Scalar(0), g.bin(x, p)})
+		return g.Op("Where", []string{missing, g.Scalar(0), g.bin(x, schemas.BinStarts(t, i))})
 	}
 	// The piecewise-linear encoding produces one feature per segment. The column may have extra
 	// features, such as a missing-value indicator. Pad the slopes with zeros for those extra
@@ -35,9 +35,9 @@ func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 
 // bin adds the operators that compute the 1-based bin number of x. The bin number is the count of
 // edges that are less than or equal to x. Values below the first edge also fall into bin 1.
-func (g *Graph) bin(x string, p *schemas.Pieces) string {
-	n := len(p.Edges)
-	above := g.CastFloat(g.Binary("Less", x, g.Floats("edges", []int{n}, p.Edges)))
+func (g *Graph) bin(x string, edges []float32) string {
+	n := len(edges)
+	above := g.CastFloat(g.Binary("Less", x, g.Floats("edges", []int{n}, edges)))
 	count := g.Binary("ReduceSum", above, g.Ints(1))
 	return g.Binary("Max", g.Binary("Sub", g.Scalar(float32(n)), count), g.Scalar(1))
 }

@@ -91,5 +91,5 @@ func (e *Ensemble) sentCells(input, level int) int {
 	if n == 1 || cells > e.Inputs[input].Bins {
 		return cells
 	}
-	return 2 + (e.Bins+2*(n-1))/n
+	return 2 + (cells-2+2*(n-1))/n
 }

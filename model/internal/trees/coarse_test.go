@@ -56,12 +56,13 @@ func TestDitherHasNoBias(t *testing.T) {
 // cell separates the same bins as the cell boundary.
 func TestMergedCellsFitAndKeepTheirThresholds(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	for range 60 {
+	for range 120 {
 		s := Shape{Objective: Logistic{}, Trees: 20, Depth: 1 + rng.IntN(8), Bins: 2 + rng.IntN(254)}
 		for range 1 + rng.IntN(60) {
 			s.Inputs = append(s.Inputs, []Input{{255, true}, {255, true}, {2, true},
 				{1 + rng.IntN(300), false}}[rng.IntN(4)])
 		}
+		s.Tails = 5 * rng.IntN(2)
 		e := New(s).Coarse()
 		params := make([]float32, e.ends[3])
 		e.Init(params, rng.Uint64())
@@ -101,5 +102,26 @@ func TestCoarseTreesLearnFromRepeatedRows(t *testing.T) {
 	exact, coarse := loss(start(t, Logistic{}, 4, 30)), loss(start(t, Logistic{}, 4, 30).coarsely())
 	if coarse > 1.02*exact {
 		t.Errorf("loss %v, and %v with exact histograms", coarse, exact)
+	}
+}
+
+// One row in 500 is in each outermost bin, and is positive. So is 1 % of the other rows.
+func TestTreesLearnBothTails(t *testing.T) {
+	rng, all := rand.New(rand.NewPCG(1, 2)), table{inputs: []Input{{255, true}, {255, true}}}
+	for i := range 20_000 {
+		bin := 1 + (i%500*254+250)/499
+		all.x = append(all.x, float32(bin), float32(1+rng.IntN(255)))
+		all.y = append(all.y, float32(truth(bin == 1 || bin == 255 || rng.Float64() < .01)))
+	}
+	e := New(Shape{Inputs: all.inputs, Objective: Logistic{}, Trees: 30, Depth: 6, Bins: 32,
+		Tails: 5, Rate: .12}).Coarse()
+	r := &run{e, t, make([]float32, e.ends[3])}
+	e.Init(r.params, 1)
+	r.train(30, all)
+	for bin, want := range map[float32]float64{1: 1, 2: 0, 254: 0, 255: 1} {
+		p := 1 / (1 + math.Exp(-float64(r.predict([]float32{bin, 100})[0])))
+		if math.Abs(p-want) > .3 {
+			t.Errorf("bin %v: probability %.2f, want about %v", bin, p, want)
+		}
 	}
 }

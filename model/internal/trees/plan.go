@@ -11,8 +11,7 @@ const (
 	// the same splits.
 	colSampleTenths = 7
 	// levelHistograms limits the size of an update for models with many inputs. The histograms of
-	// one tree level may have at most levelHistograms × (Shape.Bins + 2) cells in total. Shape.Bins
-	// + 2 is the size of one full histogram.
+	// one tree level may have at most levelHistograms × groupedCells cells in total.
 	levelHistograms = 1 << 10
 	// maxSplitGradients is the maximum number of gradients per row that are used to choose splits
 	// (the split gradients). If the label has more classes than this, the classes are divided at
@@ -28,14 +27,18 @@ const (
 // cells returns the number of cells in an input's histogram. Normally there is one cell per bin,
 // and one for missing values.
 //
-// An ordered input with many bins is limited to Shape.Bins + 2 cells. Missing values and the lowest
-// bin, which often holds most rows, get one cell each. The remaining bins share the other cells.
+// An ordered input with many bins is limited to groupedCells.
 func (e *Ensemble) cells(input int) int {
-	if in := e.Inputs[input]; !in.Ordered || in.Bins <= e.Bins+1 {
+	if in := e.Inputs[input]; !in.Ordered || in.Bins < e.groupedCells() {
 		return 1 + in.Bins
 	}
-	return 2 + e.Bins
+	return e.groupedCells()
 }
+
+// groupedCells returns the size of a histogram in which bins share cells. Missing values, the tail
+// bins and the lowest bin, which often holds most rows, get one cell each. The remaining bins share
+// Shape.Bins cells.
+func (e *Ensemble) groupedCells() int { return 1 + max(2*e.Tails, 1) + e.Bins }
 
 func (e *Ensemble) numSampledInputs() int { return (len(e.binnedInputs)*colSampleTenths + 9) / 10 }
 
@@ -52,7 +55,8 @@ func (e *Ensemble) maxCellsByLevel() (room []int) {
 		limit += n
 	}
 	for level := range e.Depth {
-		room = append(room, min(limit, max(levelHistograms*(2+e.Bins)>>level, cells[len(cells)-1])))
+		budget := levelHistograms * e.groupedCells() >> level
+		room = append(room, min(limit, max(budget, cells[len(cells)-1])))
 	}
 	return room
 }
@@ -66,7 +70,7 @@ func (e *Ensemble) maxCellsByLevel() (room []int) {
 // possible are merged.
 func (e *Ensemble) maxSentCells(level int) (limit int) {
 	var sent []int
-	left, grouped := e.maxCells[level], 2+e.Bins
+	left, grouped := e.maxCells[level], e.groupedCells()
 	merged := grouped
 	for _, input := range e.binnedInputs {
 		n := e.sentCells(input, level)
@@ -129,27 +133,34 @@ type histogramLayout struct {
 	sentCells, sentOffset int      // histogram size and position in the update vector
 }
 
-// grouping maps bins to histogram cells. Bins 0 and 1 have their own cells. The higher bins are
-// combined into groups of `stride` bins, with one cell per group. `shift` moves the boundaries
-// between the groups, and `last` is the index of the highest cell.
-type grouping struct{ stride, shift, last int }
+// grouping maps bins to histogram cells. Bins 0 and 1, and `tails` bins at each end, have their own
+// cells. The other bins are combined into groups of `stride` bins, with one cell per group. `shift`
+// moves the boundaries between the groups, and `last` is the index of the highest cell.
+type grouping struct{ stride, shift, last, tails int }
 
 func (g grouping) cell(bin int) int {
-	if bin < 2 {
+	first := max(g.tails, 1) + 1
+	switch {
+	case bin < first:
 		return bin
+	case g.tails > 0 && bin > MaxBins-g.tails:
+		return g.last - (MaxBins - bin)
+	case g.stride == 1: // avoid the division
+		return min(bin+g.shift, g.last-g.tails)
 	}
-	if g.stride == 1 { // avoid the division
-		return min(bin+g.shift, g.last)
-	}
-	return min(2+(bin-2+g.shift)/g.stride, g.last)
+	return min(first+(bin-first+g.shift)/g.stride, g.last-g.tails)
 }
 
 // threshold returns the highest bin that maps to a cell.
 func (g grouping) threshold(cell int) int {
-	if cell == g.last {
-		return MaxBins
+	single := max(g.tails, 1)
+	switch {
+	case cell >= g.last-g.tails:
+		return MaxBins - (g.last - cell)
+	case cell <= single:
+		return cell
 	}
-	return min(max(1+(cell-1)*g.stride-g.shift, 1), MaxBins)
+	return min(single+(cell-single)*g.stride-g.shift, MaxBins-g.tails)
 }
 
 // threshold returns the split threshold for a cell of a histogram in the update vector. A cell may
@@ -166,7 +177,10 @@ func (m *paramView) plan() stepPlan {
 		groups: make([]int, m.outputs)}
 	for _, input := range m.binnedInputs {
 		stride := m.stride(input)
-		p.grouping[input] = grouping{stride, below(stride), m.cells(input) - 1}
+		p.grouping[input] = grouping{stride: stride, shift: below(stride), last: m.cells(input) - 1}
+		if m.cells(input) <= m.Inputs[input].Bins {
+			p.grouping[input].tails = m.Tails
+		}
 	}
 	for k := range p.groups {
 		p.groups[k] = k % m.splitGradients
@@ -195,7 +209,7 @@ func (m *paramView) plan() stepPlan {
 			h.sentCells = m.sentCells(h.input, level)
 			h.offset, at = at, at+h.cells*m.splitGradients<<level
 			h.sentOffset, to = to, to+h.sentCells*m.splitGradients<<level
-			h.merge = grouping{1, 0, h.sentCells - 1}
+			h.merge = grouping{stride: 1, last: h.sentCells - 1}
 			if h.sentCells < h.cells {
 				h.merge.stride, h.merge.shift = m.mergeFactor(level), below(m.mergeFactor(level))
 			}

@@ -95,6 +95,9 @@ func (r *Rows) countBinRanges(b binBlock) {
 			counts[uint8(bin)]++
 		}
 		for bin, n := range counts[:in.Bins+1] {
+			if bin > MaxBins-r.ensemble.Tails {
+				bin = 0 // the upper tail has its own cells, so it must not widen the stride
+			}
 			r.binRangeCounts[input*numBinRanges+binRange(bin, in.Bins)] += n
 		}
 	}

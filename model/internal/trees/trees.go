@@ -52,7 +52,10 @@ type Shape struct {
 	// Bins is the number of candidate thresholds per ordered input in one step. Each step samples
 	// different thresholds.
 	Bins int
-	Rate float64 // learning rate: the fraction of a Newton step that a tree applies
+	// Tails is the number of bins at each end of 1 to MaxBins that get their own histogram cells in
+	// every step, in addition to the Bins sampled thresholds.
+	Tails int
+	Rate  float64 // learning rate: the fraction of a Newton step that a tree applies
 	// LeafRows is the minimum number of rows on each side of a split.
 	LeafRows int
 	// Level, unless it is 0, is the first of two inputs that the outputs are relative to; see level.go.

@@ -28,7 +28,7 @@ func TestWhichNewJobsGetCoarseHistograms(t *testing.T) {
 		boosted + noCodec:                          {false, false},
 		logistic:                                   {false, true},
 	} {
-		s, settings, _ := submitted(t, keys+"\n", current)
+		s, settings, _ := submitted(t, keys+"\n", federation{protocol: protocol.V5})
 		if isCoarse(s.Spec) != want.coarse || job.HasCodec(settings) != want.codec ||
 			(s.Spec.Protocol == protocol.V4) != want.coarse {
 			t.Errorf("%q: %+v in protocol %d", keys, settings.Compression, s.Spec.Protocol)

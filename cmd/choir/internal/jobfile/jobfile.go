@@ -101,6 +101,8 @@ type source struct {
 	// coarseMayBeDefault is true if a tree model may use smaller, less detailed (coarse) histograms
 	// by default, even though the job file does not ask for them.
 	coarseMayBeDefault bool
+	// omitsTails is true if trees get no tail thresholds unless the job file asks for them.
+	omitsTails bool
 	// hadCodec is true if the file updates an existing job that already uses the adaptive codec.
 	hadCodec bool
 }

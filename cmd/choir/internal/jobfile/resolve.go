@@ -29,6 +29,7 @@ func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
 		LegacyDefaults: !protocol.TunedDefaults.In(version),
 		SharedOnly:     !protocol.PersonalModels.In(version),
+		Tails:          !s.omitsTails && (named == 0 || protocol.TailThresholds.In(named)),
 		Coarse:         s.coarseMayBeDefault && (named == 0 || protocol.CoarseHistograms.In(named))}
 	if spec, ok := s.withDefaultCodec(basis); ok {
 		return spec, nil
@@ -99,6 +100,9 @@ func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Wri
 		return err
 	}
 	if err := s.negotiateImport(ctx, to, stderr); err != nil {
+		return err
+	}
+	if err := s.negotiateTails(ctx, to, stderr); err != nil {
 		return err
 	}
 	if err := s.negotiateCodec(ctx, to, stderr); err != nil {

@@ -29,7 +29,8 @@ type federation struct {
 func (f federation) NodesBelowProtocol(
 	_ context.Context, version uint32,
 ) (*choirv1.StatusReply, error) {
-	if version != protocol.V3 && version != protocol.V4 { // the versions that the defaults require
+	// These are the versions that the defaults require.
+	if version != protocol.V3 && version != protocol.V4 && version != protocol.V6 {
 		return nil, fmt.Errorf("asked for the nodes that lack protocol %d", version)
 	}
 	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older,

@@ -36,6 +36,9 @@ func (s *Submission) NegotiateUpdate(
 	if err := s.keepClipping(present); err != nil {
 		return err
 	}
+	if err := s.keepTails(ctx, to, present, stderr); err != nil {
+		return err
+	}
 	s.keepHistograms(present)
 	if err := s.keepCodec(present); err != nil {
 		return err

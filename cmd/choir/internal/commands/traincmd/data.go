@@ -53,7 +53,7 @@ func (c *Command) checkData() error {
 
 func (c *Command) inputs() string {
 	if c.Model == model.TreesName {
-		return schemas.InputsBins
+		return schemas.InputsTailBins
 	}
 	return c.Inputs
 }
