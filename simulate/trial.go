@@ -10,6 +10,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job"
@@ -150,6 +151,7 @@ func (t *trial) makeFeatures() error {
 	t.result.Notes = append(t.result.Notes, t.data.Warnings...)
 	settings := t.exp.settings()
 	settings.Inputs = t.chooseInputs()
+	t.stop.LossFirst = settings.Inputs == schemas.InputsTailBins
 	view, err := jobspec.View(settings, t.data.Schema)
 	if err == nil && view != nil {
 		t.data, err = t.data.WithInputsByBatch(view.Inputs())

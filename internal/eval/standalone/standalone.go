@@ -54,6 +54,7 @@ func ForJob(a *fedavg.Algorithm, rounds uint64, stop stopping.Rule) Config {
 	cfg.Pass.Epochs, cfg.Pass.LogitAdjustment = max(1, cfg.Pass.Epochs), false
 	cfg.Pass.Steps = 0 // local.steps limits client drift, and would only weaken a model trained alone
 	if stop.Patience > 0 {
+		stop.LossFirst = cfg.Stop.LossFirst // it depends on the network
 		cfg.Passes, cfg.Stop = int(rounds), stop
 	}
 	cfg.Passes = max(cfg.Passes, int(rounds))
@@ -71,7 +72,7 @@ func Default(network *model.Network) Config {
 	return Config{Network: network, Batch: 1, Pass: model.TrainConfig{Epochs: 1},
 		Passes: int(cmp.Or(usual.UsualRounds, defaultPasses)),
 		Stop: stopping.Rule{Patience: cmp.Or(usual.Patience, defaultPatience),
-			MinGain: defaultMinGain}}
+			MinGain: defaultMinGain, LossFirst: network.Spec().Layers[0].Tails > 0}}
 }
 
 // Examples are the training and validation data.

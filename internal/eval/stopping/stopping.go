@@ -28,6 +28,9 @@ type Rule struct {
 	// TrustsAnyAUC makes Better compare AUCs even if both may be due to chance. Rounds before
 	// protocol 5 did so.
 	TrustsAnyAUC bool
+	// LossFirst is set for trees with tail thresholds. They rank a tail first after a few rounds, so
+	// the AUC cannot show how its probability improves in the following rounds; see Better.
+	LossFirst bool
 	// Pooled is set for device jobs. Patience then counts pools of rounds; see [Rule.Pools].
 	Pooled bool
 }
@@ -63,6 +66,7 @@ func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Poi
 //   - If a single example could explain the difference in the primary metric, the lower loss wins.
 //   - If neither AUC is clearly above 0.5, the lower loss wins. Choosing the luckiest of many
 //     rounds would make a model that only guesses report an AUC that later rows do not confirm.
+//   - With LossFirst and a binary label, a loss that is 1 % lower on equally many examples wins.
 func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	if r.Pooled { // the loss is less noisy than a mean of the AUCs of a few rows
 		return b.Examples == 0 || a.Loss < b.Loss
@@ -72,6 +76,10 @@ func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	}
 	if a.Examples > 2*b.Examples || b.Examples > 2*a.Examples {
 		return a.Examples > b.Examples
+	}
+	if r.LossFirst && a.Rarest > 0 && a.Examples == b.Examples &&
+		abs(a.Loss-b.Loss) > max(a.Loss, b.Loss)/100 {
+		return a.Loss < b.Loss
 	}
 	n := a.Examples
 	if a.Rarest > 0 {

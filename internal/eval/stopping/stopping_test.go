@@ -158,3 +158,20 @@ func TestTheLossDecidesWhileAUCsMayBeLuck(t *testing.T) {
 		t.Error("the rules of earlier protocols changed")
 	}
 }
+
+func TestAClearlyLowerLossOutweighsTheAUCOfTreesWithTails(t *testing.T) {
+	early, late := point(6, 6000, .68, .072), point(50, 6000, .64, .06)
+	similar, otherRows := point(7, 6000, .64, .0716), point(50, 5000, .64, .06)
+	early.Rarest, late.Rarest, similar.Rarest, otherRows.Rarest = 90, 90, 90, 70
+	tails := usual
+	tails.LossFirst = true
+	if !tails.Better(labelTask, late, early) || tails.Better(labelTask, early, late) {
+		t.Error("the AUC beat a much lower loss")
+	}
+	if tails.Better(labelTask, similar, early) || tails.Better(labelTask, otherRows, early) {
+		t.Error("a similar loss, or a loss on other rows, beat the AUC")
+	}
+	if usual.Better(labelTask, late, early) {
+		t.Error("other jobs choose another round")
+	}
+}

@@ -182,7 +182,14 @@ func ReleasesBest(spec *choirv1.JobSpec) bool { return spec.Release == ReleaseBe
 
 // StopRule returns the job's early stopping rule.
 func StopRule(spec *choirv1.JobSpec) stopping.Rule {
-	return stopping.Rule{Patience: spec.Patience, MinGain: spec.MinGainPpm}
+	var s struct {
+		Inputs       string
+		Architecture struct{ Layers []struct{ Tails int } } // for jobs without a schema
+	}
+	_ = json.Unmarshal(spec.Algorithm, &s) // Parse rejects malformed settings
+	layers := s.Architecture.Layers
+	return stopping.Rule{Patience: spec.Patience, MinGain: spec.MinGainPpm,
+		LossFirst: s.Inputs == schemas.InputsTailBins || len(layers) > 0 && layers[0].Tails > 0}
 }
 
 // DefaultKeepModels is the number of past models that a job keeps if JobSpec.keep_models is 0.

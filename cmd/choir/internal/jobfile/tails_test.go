@@ -35,6 +35,7 @@ func TestWhichNewJobsGetTailThresholds(t *testing.T) {
 	} {
 		s, settings, note := submitted(t, boosted+c.keys, c.to)
 		if settings.Inputs != c.inputs || !strings.Contains(note, c.note) ||
+			jobspec.StopRule(s.Spec).LossFirst != (c.inputs == "tail-bins") ||
 			protocol.TailThresholds.In(s.Spec.Protocol) != (c.inputs == "tail-bins") {
 			t.Errorf("%+v: inputs %q in protocol %d: %s", c, settings.Inputs, s.Spec.Protocol, note)
 		}
