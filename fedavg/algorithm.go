@@ -61,7 +61,8 @@ type Algorithm struct {
 	explicit explicitSettings
 	devices  bool // whether the nodes are devices; see Settings.Population
 
-	roundDecay float64 // see LocalSettings.RoundDecay; 0 means no decay
+	roundDecay    float64 // see LocalSettings.RoundDecay; 0 means no decay
+	boundedCounts bool    // see Settings.BoundedCounts
 }
 
 // Initial returns the initial model parameters. The argument `t` holds the column statistics of the

@@ -30,7 +30,10 @@ func (a *Algorithm) learner(round uint64) learner {
 		if mechanism.Central(a.Privacy) {
 			return clippedTally{tallyLearner{t}}
 		}
-		return tallyLearner{t}
+		if !a.boundedCounts {
+			return tallyLearner{t}
+		}
+		return boundedTally{tallyLearner{t}, family.BoundOf(t, int(a.WeightCap))}
 	}
 	if mechanism.SharesNoise(a.Privacy) {
 		return sharedNoiseLearner{gradientLearner{a}}

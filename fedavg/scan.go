@@ -58,6 +58,7 @@ type payloadScanner struct {
 	// squares are summed in the same order as in checkVector, so that the two results are
 	// identical.
 	squaredNorm float64
+	counts      boundCheck
 }
 
 func (c *payloadScanner) read(from io.Reader, size int64) (*Payload, error) {
@@ -90,7 +91,7 @@ func (c *payloadScanner) vectors(r *canon.Reader, f wireFormat, p *Payload) {
 		c.factor = 1
 	}
 	for c.vector = 0; c.vector < len(p.Vectors) && r.Err() == nil; c.vector++ {
-		c.squaredNorm = 0
+		c.squaredNorm, c.counts = 0, boundCheck{bound: c.shape.bound}
 		if f.sparse {
 			maxN -= c.sparse(r, f, maxN)
 		} else {
@@ -98,6 +99,9 @@ func (c *payloadScanner) vectors(r *canon.Reader, f wireFormat, p *Payload) {
 		}
 		if clip := c.shape.ClipSquared; clip > 0 && c.squaredNorm > float64(clip) {
 			c.fail("the norm exceeds the clip norm")
+		}
+		if c.shapeErr == nil {
+			c.shapeErr = c.counts.err()
 		}
 	}
 }
@@ -144,6 +148,7 @@ func (c *payloadScanner) adds() bool { return c.into != nil && c.shapeErr == nil
 // of q[0] in the vector. If `narrow` is true, the values are known to be in range.
 func (c *payloadScanner) accumulate(q []int32, at int, narrow bool) {
 	c.check(q, at, narrow)
+	c.counts.addAll(q, at, nil)
 	if c.adds() && !raw.IsZero(q) {
 		kernel.AddScaled(c.into.Vectors[c.vector][at:at+len(q)], q, c.factor)
 	}
@@ -155,7 +160,7 @@ func (c *payloadScanner) dense(v *intReader[int32]) int {
 	limit := int64(c.shape.maxMagnitude())
 	for at, q := range v.blocks(c.block) {
 		c.accumulate(q, at, v.within(limit))
-		if !c.adds() && c.shape.ClipSquared == 0 {
+		if !c.adds() && c.shape.ClipSquared == 0 && c.shape.bound == nil {
 			v.skipBlocks(limit)
 		}
 	}
@@ -164,7 +169,7 @@ func (c *payloadScanner) dense(v *intReader[int32]) int {
 
 // sparse reads one vector in the sparse encoding (see writeSparse) and returns the vector's length.
 // The encoding has two parts: the lengths of the alternating runs of zeros and non-zeros, and then
-// the non-zero values. When adding the vector to a sum, the scanner buffers the encoded run
+// the non-zero values. To add the vector to a sum or check its bound, the scanner buffers the run
 // lengths, because they give the position of each value.
 func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 	length := r.Uint()
@@ -175,7 +180,7 @@ func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 	c.begin(int(length))
 	runs := newIntReader[int32](r)
 	var place sparseAdder
-	if c.adds() {
+	if c.adds() || c.shape.bound != nil {
 		again := runs.buffered()
 		place = sparseAdder{runs: again, block: make([]int32, len(c.block)+len(c.block)%2)}
 	}
@@ -194,8 +199,11 @@ func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 	for _, q := range values.blocks(c.block) {
 		fit = fit && !slices.Contains(q, 0)
 		c.check(q, -1, values.within(int64(c.shape.maxMagnitude())))
-		if fit && c.adds() {
-			place.add(c.into.Vectors[c.vector], q, int64(c.factor))
+		switch {
+		case fit && c.adds():
+			place.add(c.into.Vectors[c.vector], q, int64(c.factor), &c.counts)
+		case fit && c.shape.bound != nil:
+			place.add(nil, q, 0, &c.counts)
 		}
 	}
 	if !fit {
@@ -214,7 +222,8 @@ type sparseAdder struct {
 	at, left int     // index of the next coordinate, and number of values left in its run
 }
 
-func (s *sparseAdder) add(sum []int64, values []int32, factor int64) {
+// add adds the next values to the sum, unless it is nil, and to `counts`.
+func (s *sparseAdder) add(sum []int64, values []int32, factor int64, counts *boundCheck) {
 	for _, x := range values {
 		if s.left == 0 {
 			if len(s.pairs) == 0 {
@@ -222,7 +231,10 @@ func (s *sparseAdder) add(sum []int64, values []int32, factor int64) {
 			}
 			s.at, s.left, s.pairs = s.at+int(s.pairs[0]), int(s.pairs[1]), s.pairs[2:]
 		}
-		sum[s.at] += factor * int64(x)
+		if sum != nil {
+			sum[s.at] += factor * int64(x)
+		}
+		counts.add(s.at, x)
 		s.at, s.left = s.at+1, s.left-1
 	}
 }

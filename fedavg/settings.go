@@ -42,6 +42,10 @@ type Settings struct {
 	// normalisation. These parameters are simply averaged, whatever the strategy and the
 	// quantisation grid. FitTo sets this field.
 	Running []model.Range `json:"running,omitempty" yaml:"-"`
+	// BoundedCounts limits what one device adds to a round of counts or tree histograms, and makes
+	// the server reject larger updates. It applies only to devices without masks. New jobs and
+	// experiments set it.
+	BoundedCounts bool `json:"bounded_counts,omitempty" yaml:"-"`
 }
 
 // LocalSettings configures local training on a node.
@@ -147,6 +151,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	}
 	a.Sparse = a.Sparse || family.Part(a.Network.Family()).Sparse &&
 		mechanism.MasksOf(s.Privacy).Part().Has(capability.OwnLengths)
+	a.boundedCounts = s.BoundedCounts && a.devices && !mechanism.MasksOf(s.Privacy).On
 	if a.Grid, err = s.Compression.grid(); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/model"
 	"choir.example/model/codec"
@@ -45,6 +46,8 @@ type Shape struct {
 	Review interface {
 		Check(scalars []int64, updates int64) error
 	}
+
+	bound *family.DeviceBound // the limit on the only vector of a device's counts; may be nil
 }
 
 // coordinates returns the total length of all vectors.
@@ -65,7 +68,9 @@ func (u *Update) Check(s Shape) error {
 		if n := u.length(i); n != s.Vectors[i] {
 			return fmt.Errorf("vector %d: length is %d; expected %d", i, n, s.Vectors[i])
 		}
-		if err := checkVector(v, s.maxMagnitude(), s.ClipSquared); err != nil {
+		counts := boundCheck{bound: s.bound}
+		counts.addAll(v, 0, u.Support)
+		if err := cmp.Or(checkVector(v, s.maxMagnitude(), s.ClipSquared), counts.err()); err != nil {
 			return fmt.Errorf("vector %d: %w", i, err)
 		}
 	}

@@ -102,7 +102,9 @@ type EvaluationSettings struct {
 
 // settings returns the parts of the experiment that configure the federated algorithm.
 func (x *Experiment) settings() *fedavg.Settings {
-	s := job.WithOptimiser(job.FromExperiment(x).Settings)
+	d := job.FromExperiment(x)
+	d.BoundedCounts = d.BoundsCounts()
+	s := job.WithOptimiser(d.Settings)
 	if x.hasExternalStrategy() {
 		s.Strategy = fedavg.StrategySettings{} // buildAlgorithm supplies the strategy
 	}

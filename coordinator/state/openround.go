@@ -114,7 +114,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		Opened: t.index, Accepted: map[string]Acceptance{}, Incidents: map[string]string{},
 		Protocol: t.Protocol, Masks: j.newMasks(c),
 	}
-	if r.Day, err = j.windowEnd(c); err != nil {
+	if r.Day, err = j.dayOf(c); err != nil {
 		return err
 	}
 	if r.Model, r.Candidates, err = t.roundModels(c); err != nil {

@@ -56,7 +56,10 @@ func (l *Log) count(vector *sparse.Builder, m Model, sets [][]int32, held holdou
 		}
 	}
 	l.countPopularity(vector, m.ids(), held)
-	m.countPairs(vector, sets)
+	rare := sketchIn(vector, m.ids())
+	for _, p := range m.countPairs(vector, sets) {
+		rare.add(p.pair)
+	}
 }
 
 func (l *Log) countPopularity(vector *sparse.Builder, ids int, held holdout) {
@@ -112,7 +115,8 @@ func (l *Log) mergedItemSet(held holdout) []int32 {
 	return items[:min(len(items), maxCustomerItems)]
 }
 
-func (m Model) countPairs(vector *sparse.Builder, sets [][]int32) {
+// countPairs counts the pairs of frequent items, and returns the rare pairs for the sketch.
+func (m Model) countPairs(vector *sparse.Builder, sets [][]int32) []scoredPair {
 	rank := slices.Repeat([]int{-1}, m.ids())
 	for i, item := range m.frequent() {
 		rank[item] = i
@@ -133,11 +137,7 @@ func (m Model) countPairs(vector *sparse.Builder, sets [][]int32) {
 			}
 		}
 	}
-	length := sketchLen(m.ids())
-	rare := sketch{vector, CountsLen(m.ids()) - length, length}
-	for _, p := range m.rarePairs(sets, rank, rare.capacity()) {
-		rare.add(p.pair)
-	}
+	return m.rarePairs(sets, rank, sketchIn(vector, m.ids()).capacity())
 }
 
 // scoredPair is a pair with the number of standard deviations by which its count exceeds chance.

@@ -18,6 +18,8 @@ type pair struct{ a, b, count int32 }
 
 func (p pair) key() uint64 { return uint64(p.a)<<32 | uint64(p.b) }
 
+func (p pair) valid(ids int) bool { return 0 < p.a && p.a < p.b && int(p.b) < ids }
+
 const (
 	prime        = 1<<23 - 15
 	cellLen      = 4
@@ -30,6 +32,11 @@ func sketchLen(ids int) int {
 		return 0
 	}
 	return cellLen * cellsPerPair * min(256+32*(ids-maxFrequent), 1<<18)
+}
+
+// sketchIn returns the sketch at the end of a node's vector.
+func sketchIn(vector *sparse.Builder, ids int) sketch {
+	return sketch{vector, CountsLen(ids) - sketchLen(ids), sketchLen(ids)}
 }
 
 // capacity returns how many pairs all nodes together may add. Decoding works up to 0.81 pairs per
@@ -48,11 +55,27 @@ func mix(h uint64) uint64 {
 
 func (p pair) checksum() int32 { return int32(p.hash(cellsPerPair) % prime) }
 
+// cell returns the offset of a pair's i-th cell.
+func (s sketch) cell(p pair, i int) int {
+	third := s.length / cellLen / cellsPerPair
+	return cellLen * (i*third + int(p.hash(i)%uint64(third)))
+}
+
+// addApart adds a pair only if its cells are empty, and reports whether it did.
+func (s sketch) addApart(p pair) bool {
+	for i := range cellsPerPair {
+		if s.vector.At(s.offset+s.cell(p, i)) != 0 {
+			return false
+		}
+	}
+	s.add(p)
+	return true
+}
+
 // add adds a pair, and returns the offsets of its cells.
 func (s sketch) add(p pair) (cells [cellsPerPair]int) {
-	third := s.length / cellLen / cellsPerPair
 	for i := range cells {
-		cells[i] = cellLen * (i*third + int(p.hash(i)%uint64(third)))
+		cells[i] = s.cell(p, i)
 		for k, x := range [cellLen]int32{1, p.a, p.b, p.checksum()} {
 			at := s.offset + cells[i] + k
 			s.vector.Set(at, (s.vector.At(at)+multiply(p.count, x))%prime)
@@ -80,7 +103,7 @@ func decodeSketch(sum []int64, ids int) (pairs []pair) {
 			}
 			scale := reciprocal(cell[0])
 			p := pair{multiply(cell[1], scale), multiply(cell[2], scale), cell[0]}
-			if 0 < p.a && p.a < p.b && int(p.b) < ids && multiply(cell[3], scale) == p.checksum() {
+			if p.valid(ids) && multiply(cell[3], scale) == p.checksum() {
 				changed := rest.add(pair{p.a, p.b, prime - p.count})
 				pairs, pending = append(pairs, p), append(pending, changed[:]...)
 			}

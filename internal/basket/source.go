@@ -6,7 +6,10 @@ import (
 )
 
 // Source passes a log to a training round in place of examples. It implements family.Source.
-type Source struct{ Log *Log }
+type Source struct {
+	Log *Log
+	Day int64 // the task's date for Log.CountBounded; 0 unless the job bounds its counts
+}
 
 // ErrNeedsLog is returned for an attempt to train a basket recommender on feature vectors.
 var ErrNeedsLog = errors.New("recommend: baskets trains on a node's purchase log; use choir try, " +

@@ -44,6 +44,8 @@ type Basis struct {
 	// Sequences, if true, keeps the basket recommender from being the default. Experiments set it,
 	// because their nodes hold feature vectors rather than purchase logs.
 	Sequences bool
+	// UnboundedCounts, if true, leaves the counts of devices unbounded, as before protocol version 6.
+	UnboundedCounts bool
 }
 
 func (b Basis) hasKey(key string) bool { return b.Lines[key] > 0 }
@@ -81,6 +83,7 @@ func (d Description) Complete(b Basis) Description {
 	}
 	d.completeCentral(b)
 	d.completeDeviceRounds(b)
+	d.BoundedCounts = !b.UnboundedCounts && d.BoundsCounts()
 	d.completeCohort(b)
 	if d.GateAnswers == nil && b.Schema != nil && !b.LegacyDefaults && !b.SharedOnly &&
 		d.Publish != jobspec.PublishNone {

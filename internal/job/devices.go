@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"time"
 
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 )
 
@@ -23,6 +25,15 @@ const (
 
 // ForDevices reports whether the job's nodes are devices.
 func (d *Description) ForDevices() bool { return d.Population == device.Population }
+
+// BoundsCounts reports whether a new job bounds the counts or tree histograms of its devices.
+// protect: node has its own bound.
+func (d *Description) BoundsCounts() bool {
+	f := d.FamilyPart()
+	counts := f.Recounts || f.Has(capability.Learning|capability.Native) && !f.Has(capability.Gradients)
+	return counts && d.ForDevices() && !d.Privacy.Protects() &&
+		(d.Protocol == 0 || protocol.BoundedCounts.In(d.Protocol))
+}
 
 // completeDeviceRounds fills in how many devices a round takes, and how long it waits for them.
 func (d *Description) completeDeviceRounds(b Basis) {

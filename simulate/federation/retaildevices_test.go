@@ -183,13 +183,14 @@ func readRetailCustomers(f *deviceFleet, cutoffMinute int) []retailCustomer {
 	lines, err := csv.NewReader(text).ReadAll()
 	f.must(err)
 	customers, nextMinute := make([]retailCustomer, 5000), map[int]int{}
+	start := time.Now().Unix() - 60*int64(cutoffMinute) // the job runs on the day of the cutoff
 	for _, line := range lines[1:] {
 		id, _ := strconv.Atoi(line[0])
 		minute, _ := strconv.Atoi(line[3])
 		item, _ := strconv.Atoi(line[4])
 		switch c, name := &customers[id], strconv.Itoa(item+1); {
 		case minute < cutoffMinute:
-			c.rows = append(c.rows, schemas.Row{1, float64(1291161600 + 60*minute), float64(item + 1)})
+			c.rows = append(c.rows, schemas.Row{1, float64(start + 60*int64(minute)), float64(item + 1)})
 		case c.next == nil || nextMinute[id] == minute && !slices.Contains(c.next, name):
 			c.next, nextMinute[id] = append(c.next, name), minute
 		}

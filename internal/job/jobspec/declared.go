@@ -43,6 +43,8 @@ type Declared struct {
 	Settings     string // settings for external trainers, as JSON; empty if there are none
 	Query        bool   // the job is a query and trains no model
 	Devices      bool   // the job's nodes are devices
+	// BoundedCounts is true if each device's counts are bounded; see fedavg.Settings.
+	BoundedCounts bool
 
 	// deterministic is true if a node's gradients depend only on the model and the node's rows,
 	// without any randomness.
@@ -82,6 +84,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		Recommend, Population           string
 		Strategy                        struct{ Name string }
 		Local                           struct{ Optimiser struct{ Kind string } }
+		BoundedCounts                   bool `json:"bounded_counts"`
 	}
 	var a model.Architecture
 	var privacy mechanism.Privacy
@@ -100,6 +103,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	d.Masks, d.period = mechanism.MasksOf(privacy), spec.GetEveryRounds()
 	d.Settings, d.Query = string(sections.Settings), IsQuery(spec)
 	d.Devices = sections.Population == device.Population
+	d.BoundedCounts = d.Devices && sections.BoundedCounts
 	d.FixedGroups = d.Masks.On && d.Family.FixedGroups
 	d.deterministic = !p.Protects() &&
 		(sections.Strategy.Name == "fedsgd" || sections.Local.Optimiser.Kind == "gd")

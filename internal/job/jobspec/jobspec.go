@@ -63,6 +63,7 @@ func Needs(s *fedavg.Settings) uint32 {
 			s.Strategy.Name == "q-fedavg" && setting.IsExplicitZero(s.Strategy.Q)),
 		protocol.TailThresholds.NeededIf(s.Inputs == schemas.InputsTailBins),
 		protocol.Devices.NeededIf(s.Population != ""),
+		protocol.BoundedCounts.NeededIf(s.BoundedCounts),
 		protocol.CoarseHistograms.NeededIf(s.Compression.Histograms == family.CoarseHistograms),
 	)
 }

@@ -93,8 +93,17 @@ func (t basketTally) CountInto(
 	if !ok {
 		return basket.ErrNeedsLog
 	}
-	source.Log.CountDevice(vector, basket.View(params, t.ids))
+	if source.Day == 0 {
+		source.Log.CountDevice(vector, basket.View(params, t.ids))
+	} else {
+		source.Log.CountBounded(vector, basket.View(params, t.ids), source.Day)
+	}
 	return nil
+}
+
+func (t basketTally) DeviceBound(int) *family.DeviceBound {
+	return &family.DeviceBound{Values: basket.MaxDeviceValues,
+		Check: func(indexes, values []int32) error { return basket.CheckBounded(t.ids, indexes, values) }}
 }
 
 func (t basketTally) Advance(params []float32, sum []int64) {

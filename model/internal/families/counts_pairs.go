@@ -19,6 +19,8 @@ const (
 	// maxPair is the maximum count that one node reports for a pair. It is small enough to fit in
 	// an update.
 	maxPair = 1<<23 - 1
+	// maxDeviceRepeats is how often one device's purchase of an item, or of two in a row, can count.
+	maxDeviceRepeats = 3
 	// countSmoothing is added to the total of an item's co-occurrence counts, so that a rare item
 	// has little influence on predictions. It corresponds to about ten purchases of the item.
 	countSmoothing = 800
@@ -39,6 +41,31 @@ func (p pairTally) Bounds(examples int64) []family.Span {
 		each += int64(weight)
 	}
 	return []family.Span{{Len: p.Len(), Stride: 1, Max: min(examples*each, maxPair)}}
+}
+
+// DeviceBound limits each count of a device, and its totals of items and of pairs.
+func (p pairTally) DeviceBound(examples int) *family.DeviceBound {
+	// These arrays have one element for row 0, which counts items, and one for the rows of pairs.
+	each := [2]int32{maxDeviceRepeats, maxDeviceRepeats * pairWeights[0]}
+	totals := [2]int64{int64(examples), int64(examples) * p.Bounds(1)[0].Max}
+	part := func(at int32) int { return min(int(at)/p.items, 1) }
+	clip := func(indexes, values []int32) {
+		for i, at := range indexes {
+			values[i] = min(values[i], each[part(at)])
+		}
+	}
+	check := func(indexes, values []int32) error {
+		left := totals
+		for i, at := range indexes {
+			left[part(at)] -= int64(values[i])
+			if values[i] < 0 || values[i] > each[part(at)] || left[part(at)] < 0 {
+				return fmt.Errorf("the counts exceed the bound for one device with %d examples", examples)
+			}
+		}
+		return nil
+	}
+	return &family.DeviceBound{Examples: examples, Values: examples * (1 + len(pairWeights)),
+		Clip: clip, Check: check}
 }
 
 // Examples returns the number of examples that were counted in the co-occurrence table. Each

@@ -107,7 +107,7 @@ func (w *Trainer) prepareFromRows(
 	// A basket recommender is incomplete until its last round, so only that result is evaluated.
 	if predictor.IsBaskets(m) {
 		purchases, err := w.rows.Purchases(s.Schema)
-		work.Source = basket.Source{Log: purchases}
+		work.Source = basket.Source{Log: purchases, Day: t.Day}
 		return before, cmp.Or(err, w.openRunner(t, s, m))
 	}
 	if err := w.rows.Train(m.Statistics, work, s.Counts(t.Key.Round)); err != nil {

@@ -105,6 +105,9 @@ type source struct {
 	omitsTails bool
 	// hadCodec is true if the file updates an existing job that already uses the adaptive codec.
 	hadCodec bool
+	// unboundedCounts is true if the coordinators, or the job that the file updates, predate the
+	// bound on each device's counts.
+	unboundedCounts bool
 }
 
 // Read reads a job file or an experiment file, and the files that it refers to. Paths in the job

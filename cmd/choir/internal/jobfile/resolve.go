@@ -27,10 +27,11 @@ func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(proto
 func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	named := s.file.Protocol
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
-		LegacyDefaults: !protocol.TunedDefaults.In(version),
-		SharedOnly:     !protocol.PersonalModels.In(version),
-		Tails:          !s.omitsTails && (named == 0 || protocol.TailThresholds.In(named)),
-		Coarse:         s.coarseMayBeDefault && (named == 0 || protocol.CoarseHistograms.In(named))}
+		UnboundedCounts: s.unboundedCounts,
+		LegacyDefaults:  !protocol.TunedDefaults.In(version),
+		SharedOnly:      !protocol.PersonalModels.In(version),
+		Tails:           !s.omitsTails && (named == 0 || protocol.TailThresholds.In(named)),
+		Coarse:          s.coarseMayBeDefault && (named == 0 || protocol.CoarseHistograms.In(named))}
 	if spec, ok := s.withDefaultCodec(basis); ok {
 		return spec, nil
 	}
@@ -103,6 +104,9 @@ func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Wri
 		return err
 	}
 	if err := s.negotiateTails(ctx, to, stderr); err != nil {
+		return err
+	}
+	if err := s.negotiateCounts(ctx, to, stderr); err != nil {
 		return err
 	}
 	if err := s.negotiateCodec(ctx, to, stderr); err != nil {

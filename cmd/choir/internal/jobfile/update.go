@@ -40,6 +40,7 @@ func (s *Submission) NegotiateUpdate(
 		return err
 	}
 	s.keepHistograms(present)
+	s.unboundedCounts = !protocol.BoundedCounts.In(max(present.Protocol, s.file.Protocol))
 	if err := s.keepCodec(present); err != nil {
 		return err
 	}
