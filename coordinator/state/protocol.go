@@ -389,7 +389,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		History    json.RawMessage
 		Columns    []struct {
 			Kind            schemas.Kind
-			Of              string
+			Name, Of, By    string
 			Hashed, Part    json.RawMessage
 			Open, Key       json.RawMessage
 			Zone            json.RawMessage
@@ -409,6 +409,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		protocol.Baskets.NeededIf(s.Baskets != nil),
 		protocol.HistoryFeatures.NeededIf(s.History != nil))
 	var inline, gathered bool
+	var receipt, buyer string
 	for _, c := range s.Columns {
 		rich := slices.Contains([]schemas.Kind{schemas.ID, schemas.Text, schemas.Sequence}, c.Kind)
 		extended := c.Open != nil || c.Key != nil || c.Kind == schemas.Image
@@ -423,7 +424,14 @@ func SchemaNeeds(schema []byte) uint32 {
 		version = max(version, protocol.HistoryFeatures.NeededIf(c.Entity != nil))
 		inline = inline || c.Kind == schemas.Sequence && c.Of == ""
 		gathered = gathered || c.Of == s.Label
+		if c.Group != nil && c.Kind == schemas.Key {
+			receipt = c.Name
+		}
+		if c.Of == s.Label {
+			buyer = c.By
+		}
 	}
+	version = max(version, protocol.AnonymousBaskets.NeededIf(buyer != "" && buyer == receipt))
 	histories := inline && !gathered && task.LabelKind(schema) == schemas.ID
 	return max(version, protocol.InlineHistories.NeededIf(histories))
 }

@@ -7,15 +7,21 @@ import "slices"
 type Later struct {
 	Customer float64
 	Items    []string
+	Given    []string // for a receipt, the items from which the others are to be predicted
 }
 
 // TakeTest returns the baskets that consist of Test rows, and then turns all Test rows into Train
 // rows. An order whose rows are added between several calls is therefore returned only once.
 func (l *Log) TakeTest() (later []Later) {
 	for customer, b := range l.baskets {
-		if b.use == Test {
-			later = append(later, Later{customer, l.Items.namesOf(slices.Collect(b.items))})
+		if b.use != Test {
+			continue
 		}
+		next := Later{Customer: customer, Items: l.Items.namesOf(slices.Collect(b.items))}
+		if l.receipts {
+			next.Given = l.Items.namesOf(slices.Collect(basket{lines: l.known(b)}.items))
+		}
+		later = append(later, next)
 	}
 	for _, lines := range l.customers.Events {
 		for i := range lines {
@@ -41,6 +47,13 @@ func (c *Items) addAll(names []string) (ids []int32) {
 	return ids
 }
 
+func (c *Items) linesOf(names []string) (lines []line) {
+	for _, item := range c.addAll(names) {
+		lines = append(lines, line{item: item, bought: true})
+	}
+	return lines
+}
+
 // Backtest evaluates two predictions of a basket that follows the whole log: r's own, and a given
 // one. That consists of two lists of at most TopK items, without and with Query.OnlyNew. Without
 // Options.Repeats, ok is false if the basket has no new item.
@@ -48,14 +61,10 @@ func (r *Recommender) Backtest(b Later, all, onlyNew []string) (own, given Outco
 	l := r.Log
 	// Unknown items get ids. Neither r nor a baseline recommends them, because they have no sales.
 	allIDs, newIDs := l.Items.addAll(all), l.Items.addAll(onlyNew)
-	var bought basket
-	for _, item := range l.Items.addAll(b.Items) {
-		bought.lines = append(bought.lines, line{item: item, bought: true})
-	}
+	bought, known := basket{lines: l.Items.linesOf(b.Items)}, l.Items.linesOf(b.Given)
 	l.settle()
 	r.signals.recent, r.signals.personal = &l.recent, l.isPersonal()
-	r.signals.setHistory(l.customers.Events[b.Customer], &l.calendar)
-	r.signals.forNextBasket(r.Local)
+	r.predictFrom(append(known, l.history(b.Customer)...))
 	t := &target{has: make([]bool, l.Items.Len())}
 	t.set(bought, r.signals.bought, r.Repeats)
 	own = r.measure(b.Customer, t, r.choice)

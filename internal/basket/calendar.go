@@ -26,7 +26,7 @@ type calendar struct {
 	personal  bool            // whether the log had a single customer
 }
 
-func newCalendar(customers map[float64][]line) calendar {
+func newCalendar(customers map[float64][]line, personal bool) calendar {
 	c := calendar{low: math.Inf(1), high: math.Inf(-1), ages: map[int]float64{}}
 	for _, lines := range customers {
 		for _, n := range lines {
@@ -41,7 +41,7 @@ func newCalendar(customers map[float64][]line) calendar {
 		}
 	}
 	days, gap := slices.Sorted(maps.Keys(c.ages)), maxGap
-	if len(customers) == 1 {
+	if personal {
 		gap, c.personal = maxPersonalGap, true
 	}
 	for i := len(days) - 2; i >= 0; i-- {

@@ -86,9 +86,9 @@ func (l *Log) trainsOn(customer float64, n line, held holdout) bool {
 // itemSets returns the distinct items that each customer contributes to the counts.
 func (l *Log) itemSets(held holdout) (sets [][]int32) {
 	seenBy, items := make([]int, l.Items.released), []int32(nil)
-	for _, customer := range slices.Sorted(maps.Keys(l.customers.Events)) {
+	for customer, lines := range l.buyers {
 		items = items[:0]
-		for _, n := range slices.Backward(l.customers.Events[customer]) {
+		for _, n := range slices.Backward(lines) {
 			if len(items) < maxCustomerItems && l.trainsOn(customer, n, held) &&
 				seenBy[n.item] <= len(sets) {
 				items, seenBy[n.item] = append(items, n.item), len(sets)+1

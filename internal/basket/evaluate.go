@@ -154,8 +154,7 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 		if r.Pause != nil {
 			r.Pause()
 		}
-		r.signals.setHistory(e.history(), &l.calendar)
-		r.signals.forNextBasket(r.Local)
+		r.predictFrom(l.known(e.basket))
 		t.set(e.basket, r.signals.bought, r.Repeats)
 		if t.all > 0 {
 			each(e.customer, t)

@@ -33,6 +33,11 @@ type line struct {
 	bought bool
 }
 
+// ownerOrder is the order of all lines if the owner column is also the group. That column may hold
+// receipts or customers, so it joins the lines of a day, but no cancellation reaches other days.
+// The hashes of other orders are odd.
+const ownerOrder = 2
+
 // sameOrder reports whether a later line continues the order of n. Receipt numbers may be reused,
 // so it must follow within a day.
 func (n line) sameOrder(later line) bool {
@@ -41,7 +46,7 @@ func (n line) sameOrder(later line) bool {
 
 // position identifies an item of an order. Without an order, the time takes its place.
 func (n line) position() line {
-	if n.order != 0 {
+	if n.order != 0 && n.order != ownerOrder {
 		return line{order: n.order, item: n.item}
 	}
 	return line{time: n.time, item: n.item}
@@ -53,6 +58,7 @@ type layout struct {
 	label                                 *schemas.Column
 	customer, time, item, order, quantity int
 	cancelled                             []int
+	ownerIsGroup                          bool
 }
 
 func layoutOf(s *schemas.Schema) layout {
@@ -61,8 +67,10 @@ func layoutOf(s *schemas.Schema) layout {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		switch at, _ := s.Place(c.Name); {
+		case c.Name == customer && c.Kind == schemas.Key:
+			f.customer, f.order = at, at
 		case c.Name == customer:
-			f.customer = at
+			f.customer, f.ownerIsGroup = at, c.Group
 		case c.Kind == schemas.Time:
 			f.time = at
 		case c.Group:
@@ -93,6 +101,9 @@ func (f *layout) read(row schemas.Row, items *Items) (line, bool) {
 	}
 	if f.order >= 0 && !math.IsNaN(row[f.order]) {
 		n.order = uint32(uint64(row[f.order])) | 1
+	}
+	if f.ownerIsGroup && n.time >= firstDate {
+		n.order = ownerOrder
 	}
 	n.item = items.add(nameIn(f.label, int32(row[f.item])))
 	return n, true

@@ -21,11 +21,13 @@ type Log struct {
 	recent    popularity
 	// testSplit is true if the rows come from a table with a test split; see reserves.
 	testSplit bool
+	receipts  bool // the rows have no customers; see receipts.go
 }
 
 // NewLog returns an empty log for the model with the given schema.
 func NewLog(model *schemas.Schema) *Log {
-	return &Log{Items: newItems(model.LabelColumn()), customers: timeline.New[line]()}
+	return &Log{Items: newItems(model.LabelColumn()), customers: timeline.New[line](),
+		receipts: schemas.HasReceipts(model)}
 }
 
 // Len returns the number of rows in the log.
@@ -33,7 +35,7 @@ func (l *Log) Len() int { return l.customers.Len() }
 
 // isPersonal reports whether the log is one person's, as on a device. Such a log says nothing about
 // popularity, and has too few baskets to hold out a share of them.
-func (l *Log) isPersonal() bool { return len(l.customers.Events) == 1 }
+func (l *Log) isPersonal() bool { return len(l.customers.Events) == 1 && !l.receipts }
 
 // Add adds a row of the schema s, which must describe a purchase log (see schemas.PurchaseHistory).
 // Items are matched by name, so s may list other items than the model's schema.
@@ -87,7 +89,7 @@ func (l *Log) settle() {
 		}
 	}
 	if !sameDays {
-		l.calendar, l.recent = newCalendar(l.customers.Events), popularity{}
+		l.calendar, l.recent = newCalendar(l.customers.Events, l.isPersonal()), popularity{}
 		stale = maps.Keys(l.customers.Events)
 		l.recent.grow(l.Items.Len())
 	}

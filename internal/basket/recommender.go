@@ -26,7 +26,11 @@ type Recommender struct {
 // NewRecommender returns a Recommender with default weights. The model and the log must be for the
 // same schema.
 func NewRecommender(m Model, l *Log, o Options) *Recommender {
-	return &Recommender{Options: o, Log: l, choice: choice{weights: defaultWeights(true)},
+	weights := defaultWeights(true)
+	if l.receipts { // the known items of a receipt are never the ones to predict
+		weights, o.Repeats = itemWeights(), false
+	}
+	return &Recommender{Options: o, Log: l, choice: choice{weights: weights},
 		signals: signals{model: m, items: l.Items, customerScale: inverse(m.allCustomers())}}
 }
 
@@ -53,8 +57,8 @@ type Query struct {
 	Candidates []int32 // if not nil, omit all other items
 }
 
-// Knows reports whether the log has rows of a customer.
-func (l *Log) Knows(customer float64) bool { return len(l.customers.Events[customer]) > 0 }
+// Knows reports whether the log has a customer's history. Receipts need none.
+func (l *Log) Knows(customer float64) bool { return l.receipts || len(l.history(customer)) > 0 }
 
 // Recommend returns up to q.K items, best first, and their shares of the scores of all eligible
 // items.
@@ -62,9 +66,9 @@ func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
 	r.Log.settle()
 	s, w, local := &r.signals, r.weights, r.Local && !q.SharedOnly
 	s.recent, s.personal = &r.Log.recent, r.Log.isPersonal()
-	s.setHistory(r.Log.customers.Events[q.Customer], &r.Log.calendar)
+	s.setHistory(r.Log.history(q.Customer), &r.Log.calendar)
 	if len(q.With) > 0 {
-		w = Weights{Related: 1 - PopularShare, Local: PopularShare / 2, Shared: PopularShare / 2}
+		w = itemWeights()
 		s.forItems(q.With)
 	} else {
 		s.forNextBasket(local)

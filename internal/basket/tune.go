@@ -22,6 +22,11 @@ func defaultWeights(repeats bool) Weights {
 	return mixture(1.5, .2, .8)
 }
 
+// itemWeights returns the weights for the items that go with given ones.
+func itemWeights() Weights {
+	return Weights{Related: 1 - PopularShare, Local: PopularShare / 2, Shared: PopularShare / 2}
+}
+
 // hasRepeats reports whether at least one in fifty purchases of returning customers is a repeat.
 // This also works in a log that has too few held-out baskets to choose weights.
 func (l *Log) hasRepeats() bool {
@@ -45,6 +50,9 @@ func (l *Log) hasRepeats() bool {
 // buy-again, popularity and the item-to-item model. No signal but the customer's own gets weight 0,
 // so that it can still rank the items that the others lack.
 func (r *Recommender) candidates() []Weights {
+	if r.Log.receipts {
+		return []Weights{itemWeights().allowing(r.Local)}
+	}
 	all := []Weights{defaultWeights(r.Log.hasRepeats()).allowing(r.Local)}
 	for _, popular := range []float32{.2, .05, .5, .8, .99} {
 		for _, local := range []float32{.8, .99, .2} {

@@ -11,12 +11,12 @@ import (
 )
 
 // checkBasketsChoice returns an error if the caller asked for a purchase log, but the file has no
-// customer or no time.
+// time, or neither customers nor receipts.
 func (d *drafter) checkBasketsChoice(item *profile) error {
 	switch {
 	case !d.choices.Baskets:
-	case d.customerColumn(item) == nil:
-		return d.errNoColumnFor("customer", "--owner")
+	case d.customerColumn(item) == nil && d.receiptColumn(item) == nil:
+		return d.errNoColumnFor("customer or receipt", "--owner COLUMN or --group")
 	case d.orderColumn(item) == nil:
 		return d.errNoColumnFor("time", "--time")
 	}

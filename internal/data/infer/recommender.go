@@ -98,7 +98,7 @@ func (d *drafter) itemColumn() *profile {
 // isEventLog reports whether the file has a customer column and a column that orders the rows in
 // time, in addition to the given item column.
 func (d *drafter) isEventLog(item *profile) bool {
-	return d.customerColumn(item) != nil && d.orderColumn(item) != nil
+	return cmp.Or(d.receiptColumn(item), d.customerColumn(item)) != nil && d.orderColumn(item) != nil
 }
 
 // customerColumn returns the column that identifies who chose an item, or nil if there is none.
@@ -153,6 +153,7 @@ func (d *drafter) orderColumn(item *profile) *profile {
 // log or the label is not its item column.
 func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	if len(item.column.Categories) < 2 || !d.isEventLog(item) {
+		d.suggestReceipts(item, out)
 		return false
 	}
 	likely := item.repeats() && (d.holdsItems(item) || item.namesItems() ||
@@ -164,17 +165,21 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 		}
 		return false
 	}
-	customer, when := d.customerColumn(item), d.orderColumn(item)
+	receipt, buyer := d.receiptColumn(item), "customer"
+	customer, when := cmp.Or(receipt, d.customerColumn(item)), d.orderColumn(item)
 	item.asItem()
 	item.note = joinNotes("the item catalogue; if other nodes have additional items, add them to "+
 		"this list", item.note)
 	customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true,
 		Owner: true, Required: true}
+	if receipt != nil {
+		buyer, out.Remarks = receipt.name, append(out.Remarks, receipt.asReceipt())
+	}
 	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
 	when.note, customer.note = "", ""
 	if guests := d.rows - customer.values; guests > 0 {
-		customer.note = format.Plural(fmt.Sprint(guests), "row has no customer and is",
-			"rows have no customer and are") + " skipped"
+		customer.note = format.Plural(fmt.Sprint(guests), "row has no "+buyer+" and is",
+			"rows have no "+buyer+" and are") + " skipped"
 		out.Remarks = append(out.Remarks, customer.note)
 	}
 	undated := when.missing(d.rows)

@@ -21,6 +21,18 @@ func PurchaseHistory(s *Schema) *Column {
 	return nil
 }
 
+// HasReceipts reports whether s describes a purchase log without customers. Its history is by the
+// group column instead.
+func HasReceipts(s *Schema) bool {
+	history := PurchaseHistory(s)
+	return history != nil && s.namesReceipts(history.By)
+}
+
+func (s *Schema) namesReceipts(column string) bool {
+	k := s.column(column)
+	return s.Baskets && k >= 0 && s.Columns[k].Group && s.Columns[k].Kind == Key
+}
+
 // MaxQuantity is the default bound of a quantity column, in both directions. No model scales the
 // column, so a wide range costs nothing, and every shop's file fits it.
 const MaxQuantity = 1e9
@@ -42,7 +54,7 @@ func (c *Column) completePurchase() {
 func (s *Schema) checkBaskets() error {
 	if s.Baskets && PurchaseHistory(s) == nil {
 		return errors.New("baskets requires a time column, and a sequence column with of set to the " +
-			"label and by set to the customer")
+			"label and by set to the customer or the group")
 	}
 	quantities := 0
 	for i := range s.Columns {

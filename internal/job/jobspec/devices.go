@@ -5,6 +5,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/mechanism"
 	choirv1 "choir.example/proto/choir/v1"
@@ -55,6 +56,9 @@ func (j Job) checkPopulation(spec *choirv1.JobSpec, p mechanism.Privacy) error {
 		return setting.Errorf("canary", unsupported, "devices report no live metrics")
 	case spec.Goal == 0 && j.Declared.Family.Has(capability.Gradients):
 		return setting.Errorf("goal", " is 0, but a network cannot wait for all devices; remove it")
+	case schemas.HasReceipts(j.Schema):
+		return setting.Errorf("population", " is devices, but the schema has no customer; add an owner "+
+			"column with one id for all rows of a device, and set the history's by to it")
 	case len(Encoders(spec)) > 0:
 		return setting.Errorf("population", " is devices, but the vectors of a text encoder would "+
 			"reveal one person's texts; remove encoder from the schema")

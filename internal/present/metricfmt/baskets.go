@@ -56,6 +56,12 @@ func (b *Baskets) Slices() []*BasketSlice { return []*BasketSlice{&b.All, &b.New
 // Lines returns the heading, and an indented line for each slice that has baskets.
 func (b *Baskets) Lines(heading string) []string {
 	lines := []string{heading + ":"}
+	// The slices coincide if no basket has a history, as with receipts.
+	all := b.All
+	all.BuyAgain = nil
+	if b.Short.Baskets == all.Baskets && all.String() == b.New.String() {
+		return append(lines, "  all baskets: "+all.String())
+	}
 	for i, name := range []string{"whole baskets:", "new items:", "short histories:"} {
 		if s := b.Slices()[i]; s.Baskets > 0 {
 			lines = append(lines, fmt.Sprintf("  %-16s %s", name, s))

@@ -3,6 +3,7 @@ package replay
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 
 	"choir.example/internal/basket"
@@ -85,8 +86,8 @@ func (p *Player) scoreBaskets(ctx context.Context, node int, rows []Row, into *S
 	first.Tune()
 	for _, b := range baskets {
 		customer := p.orders[node].names[b.Customer]
-		all, errAll := p.nextBasket(ctx, node, customer, false)
-		onlyNew, errNew := p.nextBasket(ctx, node, customer, true)
+		all, errAll := p.nextBasket(ctx, node, customer, b.Given, false)
+		onlyNew, errNew := p.nextBasket(ctx, node, customer, b.Given, true)
 		if err := cmp.Or(errAll, errNew); err != nil {
 			return err
 		}
@@ -118,13 +119,18 @@ func (p *Player) storedPurchases(node int) (*basket.Log, error) {
 	return log, nil
 }
 
-// nextBasket requests recommendations for a customer from a node.
+// nextBasket requests recommendations from a node, for a customer or for the given items.
 func (f *Fleet) nextBasket(
-	ctx context.Context, node int, customer string, onlyNew bool,
+	ctx context.Context, node int, customer string, given []string, onlyNew bool,
 ) (items []string, err error) {
+	input := inference.Tensor{Name: f.table.history.By, Datatype: "BYTES", Shape: []int{1},
+		Data: []any{customer}}
+	if given != nil {
+		list, _ := json.Marshal(given) // cannot fail for strings
+		input.Name, input.Data = f.table.history.Name, []any{string(list)}
+	}
 	request := map[string]any{"parameters": map[string]any{"only_new": onlyNew},
-		"inputs": []inference.Tensor{{Name: f.table.history.By, Datatype: "BYTES", Shape: []int{1},
-			Data: []any{customer}}}}
+		"inputs": []inference.Tensor{input}}
 	var reply inferResponse
 	if err := f.call(ctx, node, "/infer", request, &reply); err != nil {
 		return nil, err

@@ -82,6 +82,12 @@ func (g *Gain) against(rival string) string {
 
 // SliceNotes returns sentences that explain the table of slices.
 func (r *Result) SliceNotes() []string {
+	if r.Slices[0].Name == receipts {
+		return []string{
+			"The models see half of each test receipt's items, and predict the rest.",
+			"Popularity lists recent best sellers. Gains have 95 % confidence intervals.",
+		}
+	}
 	return []string{
 		"Popularity lists recent best sellers, and buy-again the customer's own purchases.",
 		fmt.Sprintf("A short history has at most %d earlier baskets.", basket.ShortHistory),

@@ -129,7 +129,7 @@ func (r *Result) SharedNote() string {
 	}
 	if r.Slices != nil {
 		return fmt.Sprintf("Without each node's own popularity (personalise: false), the federated model "+
-			"scores %v on whole baskets.", r.BestModel.Shared)
+			"scores %v on %s.", r.BestModel.Shared, r.Slices[0].Title)
 	}
 	return "federated results use each node's personal model; without personalisation: " +
 		strings.Join(each, ", ")

@@ -20,7 +20,7 @@ type DraftFlags struct {
 	Group      string   `help:"The column that identifies rows that belong together, such as the order number, or none. Such rows share their split. Default: inferred." placeholder:"COLUMN" group:"Columns:"`
 	Inherit    []string `help:"A column whose empty cells take the value from the first row of their group, or none. Can be repeated. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Owner      string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred." placeholder:"COLUMN" group:"Columns:"`
-	Baskets    bool     `help:"Treat the rows as a purchase log for a recommender. --label is the item, and --owner is the customer. Default: inferred." group:"Label and time:"`
+	Baskets    bool     `help:"Treat the rows as a purchase log for a recommender. --label is the item, and --owner is the customer. Without customers, --group is the receipt. Default: inferred." group:"Label and time:"`
 	History    []string `help:"The entities whose earlier rows become inputs, such as customer,store+item,node, or none. Their ids stay on the node. Default: inferred for forecasts and with --label-delay." placeholder:"ENTITY" group:"Columns:"`
 	Horizon    string   `help:"How far ahead to forecast time series: a number of steps, or a duration such as 7d. Default: one step in choir try and in a replay." placeholder:"N" group:"Label and time:"`
 

@@ -130,7 +130,7 @@ func printSlices(w io.Writer, r *tryout.Result) error {
 	if err := table.Print(w, ""); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "nodes improved on whole baskets: %s\n%s\n%s\n\n%s\n",
+	_, err := fmt.Fprintf(w, "nodes improved on %s: %s\n%s\n%s\n\n%s\n", r.Slices[0].Title,
 		r.BestModel.ImprovedNodes(), r.SharedNote(), strings.Join(r.SliceNotes(), "\n"), r.Verdict())
 	return err
 }
