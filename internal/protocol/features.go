@@ -254,7 +254,7 @@ const (
 	BoundedCounts Feature = V6
 	// AnonymousBaskets lets a schema of baskets have a group column and no owner column.
 	AnonymousBaskets Feature = V6
-	// UnlistedLabels lets a table store rows whose item or class the job's schema does not list.
+	// UnlistedLabels makes evaluations count rows with an unlisted class or item as misses.
 	UnlistedLabels Feature = V6
 
 	// Privacy
