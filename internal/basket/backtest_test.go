@@ -18,7 +18,8 @@ func TestBacktestScoresTheGivenLists(t *testing.T) {
 	}
 	r := NewRecommender(Fit(l), l, Options{Local: true, Repeats: true})
 	// Item 3 is not new, so it gains nothing in the second list. No baseline can find item 9.
-	_, o, ok := r.Backtest(Later{1, []string{"3", "9"}, nil}, []string{"1", "3", ""}, []string{"3", "1", "9"})
+	_, o, ok := r.Backtest(Later{1, []string{"3", "9"}, nil},
+		[]string{"1", "3", ""}, []string{"3", "1", "9"})
 	second := 1 / math.Log2(3)
 	got := []float64{o.Served, o.Popular, o.BuyAgain, o.ServedNew, o.PopularNew}
 	for i, want := range []float64{second / (1 + second), .5 / (1 + second), 1 / (1 + second), .5, 0} {
@@ -33,7 +34,8 @@ func TestBacktestScoresTheGivenLists(t *testing.T) {
 	l.Add(s, schemas.Row{1, 2, 1, 0}, Test)
 	first := l.TakeTest()
 	l.Add(s, schemas.Row{1, 2, 2, 0}, Test)
-	if again := l.TakeTest(); !reflect.DeepEqual(first, []Later{{1, []string{"1"}, nil}}) || again != nil {
+	again := l.TakeTest()
+	if !reflect.DeepEqual(first, []Later{{1, []string{"1"}, nil}}) || again != nil {
 		t.Errorf("a basket in two parts gives %v and %v", first, again)
 	}
 }

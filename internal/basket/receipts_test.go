@@ -36,7 +36,8 @@ func TestReceiptsCountAsCustomersAndAreCompleted(t *testing.T) {
 func TestOwnerThatIsAlsoTheGroupFormsBaskets(t *testing.T) {
 	s := catalogue(t, 3)
 	s.Columns[0].Group, s.Columns[5].Group = true, false
-	l := logOf(s, []sale{{item: 1}, {day: 1e-4, item: 2}, {day: 5, item: 3}, {day: 5, item: 1, void: 1}})
+	l := logOf(s, []sale{{item: 1}, {day: 1e-4, item: 2}, {day: 5, item: 3},
+		{day: 5, item: 1, void: 1}})
 	var got [][]int32
 	for _, b := range l.baskets {
 		got = append(got, slices.Collect(b.items))

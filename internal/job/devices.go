@@ -30,7 +30,8 @@ func (d *Description) ForDevices() bool { return d.Population == device.Populati
 // protect: node has its own bound.
 func (d *Description) BoundsCounts() bool {
 	f := d.FamilyPart()
-	counts := f.Recounts || f.Has(capability.Learning|capability.Native) && !f.Has(capability.Gradients)
+	counts := f.Recounts ||
+		f.Has(capability.Learning|capability.Native) && !f.Has(capability.Gradients)
 	return counts && d.ForDevices() && !d.Privacy.Protects() &&
 		(d.Protocol == 0 || protocol.BoundedCounts.In(d.Protocol))
 }

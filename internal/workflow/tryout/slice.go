@@ -37,7 +37,7 @@ type Slice struct {
 	rival               string // the name of bestLocal
 }
 
-const newItems, receipts = "new_items", "receipts"
+const newItems, receiptRest = "new_items", "receipts"
 
 // These constants name what a node can use without a federation.
 const localTraining, popularity, buyAgain = "local training", "popularity", "buy-again"
@@ -58,7 +58,8 @@ func basketSlices() []*Slice {
 func (r *Result) compareBaskets(t *basketTrial) {
 	r.Slices = basketSlices()
 	if schemas.HasReceipts(t.Schema) { // without histories, all slices are the same
-		r.Slices = []*Slice{{Name: receipts, Title: "the rest of a receipt", score: r.Slices[0].score}}
+		r.Slices = []*Slice{{Name: receiptRest, Title: "the rest of a receipt",
+			score: r.Slices[0].score}}
 	}
 	for _, s := range r.Slices {
 		s.compare(t, 1-(1-confidence)/float64(len(r.Slices)))
@@ -104,7 +105,7 @@ func (s *Slice) compare(t *basketTrial, level float64) {
 	s.Baseline, s.baseline = popularity, servingPopular
 	s.Popularity = s.ndcg(s.baseline(alone))
 	ownItems := servingBuyAgain
-	if s.Name != newItems && s.Name != receipts {
+	if s.Name != newItems && s.Name != receiptRest {
 		s.BuyAgain = s.ndcg(ownItems(alone))
 	}
 	if s.BuyAgain.primary() > s.Popularity.primary() {

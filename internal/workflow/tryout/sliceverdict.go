@@ -82,7 +82,7 @@ func (g *Gain) against(rival string) string {
 
 // SliceNotes returns sentences that explain the table of slices.
 func (r *Result) SliceNotes() []string {
-	if r.Slices[0].Name == receipts {
+	if r.Slices[0].Name == receiptRest {
 		return []string{
 			"The models see half of each test receipt's items, and predict the rest.",
 			"Popularity lists recent best sellers. Gains have 95 % confidence intervals.",

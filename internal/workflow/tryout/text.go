@@ -18,7 +18,7 @@ func (r *Result) Summary() string {
 		dealt = "assigned by file"
 	} else if r.NodesBy != "" {
 		dealt = "assigned by " + r.NodesBy
-	} else if r.Slices != nil {
+	} else if r.Slices != nil && r.Slices[0].Name != receiptRest {
 		dealt = "assigned at random by customer"
 	}
 	if r.Slices != nil {
@@ -104,7 +104,7 @@ func (r *Result) Title() string {
 	if r.task.Figures()[0].Lower {
 		return r.metricTitle() + " on the test rows (lower is better)"
 	}
-	if r.Slices != nil {
+	if r.Slices != nil && r.Slices[0].Name != receiptRest {
 		return r.metricTitle() + " of the next basket (higher is better)"
 	}
 	if r.Metric == "auc" && r.Release == nil {

@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// negotiateCounts drops the bound on each device's counts if the coordinators are too old to enforce
-// it. An old app is no reason to drop it, because anyone can install one.
+// negotiateCounts drops the bound on each device's counts if the coordinators are too old to
+// enforce it. An old app is no reason to drop it, because anyone can install one.
 func (s *Submission) negotiateCounts(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !jobspec.Declare(s.Spec).BoundedCounts {
 		return nil
