@@ -48,8 +48,8 @@ func TestONNXOfInputs(t *testing.T) {
 	}
 	var runs []onnxRun
 	var wants [][]float32
-	for _, inputs := range []string{schemas.InputsPiecewise, schemas.InputsBins, schemas.InputsTailBins,
-		schemas.InputsRaw} {
+	for _, inputs := range []string{schemas.InputsPiecewise, schemas.InputsBins,
+		schemas.InputsTailBins, schemas.InputsRaw} {
 		m := modelWithInputs(t, plain, inputs, rows[:n/2])
 		file, err := m.ONNX()
 		x, _ := m.Statistics.Matrix(rows)

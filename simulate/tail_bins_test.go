@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"bytes"
+	"cmp"
 	"testing"
 
 	"choir.example/internal/data/schemas"
@@ -11,7 +12,7 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// Data that is already binned gives the snapshots of a version without tail thresholds.
+// An earlier version wrote the snapshots of inputs: bins, but with the identity of the default.
 func TestResumedTreesKeepTheirBins(t *testing.T) {
 	tier.Long.Require(t)
 	check := func(err error) {
@@ -20,14 +21,11 @@ func TestResumedTreesKeepTheirBins(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	rows, err := new(dataset.Loader).LoadRows(dataset.DataSettings{Name: "shop", Examples: 600}, 1)
-	check(err)
-	binned, err := rows.WithInputs(schemas.InputsBins)
-	check(err)
 	x := Experiment{Name: "x", Rounds: 4, Architecture: model.Architecture{Name: "trees"},
+		Data:      dataset.DataSettings{Name: "shop", Examples: 600},
 		Partition: partition.Settings{Kind: "iid", Nodes: 2}, Personalise: new(false)}
-	digests := map[string]bool{}
-	for _, x.Own.Data = range []*dataset.Dataset{binned, rows} {
+	digests, identity := map[string]bool{}, ""
+	for _, x.Inputs = range []string{"", schemas.InputsBins} {
 		var file bytes.Buffer
 		want := resultOf(t, x, RunConfig{Seed: 1, Keep: func(s *Snapshot) (err error) {
 			if s.Round == 2 {
@@ -37,7 +35,8 @@ func TestResumedTreesKeepTheirBins(t *testing.T) {
 		}}).ModelDigest
 		start, err := ReadSnapshot(&file)
 		check(err)
-		x.Own.Data, digests[want] = rows, true
+		identity = cmp.Or(identity, start.identity)
+		x.Inputs, start.identity, digests[want] = "", identity, true
 		if got := resultOf(t, x, RunConfig{Seed: 1, Start: start}).ModelDigest; got != want {
 			t.Errorf("tails %v: resumed to %s, want %s", start.tails, got, want)
 		}

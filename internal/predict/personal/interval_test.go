@@ -170,7 +170,12 @@ func TestCalibrationNeedsRowsButNoBetterValue(t *testing.T) {
 	if _, width := d.served(t, few.Adjust); few.Calibrated() || math.Abs(width-2) > 1e-3 {
 		t.Errorf("%+v has width %v", few.Served, width)
 	}
-	m := d.adapt(t, 1, 2000) // one training row cannot improve the value
+	training := d.draw(4) // one row of each category cannot improve the value
+	for i, row := range training {
+		row[d.numbers] = float64(i)
+	}
+	m, err := Adapt(t.Context(), d.release, d, training, d.draw(2000))
+	must(t, err)
 	m.Served.Step, m.Served.Weight = 0, 0
 	if got, _ := d.served(t, m.Adjust); math.Abs(got-.8) > .03 {
 		t.Errorf("%+v covers %v", m.Served, got)
