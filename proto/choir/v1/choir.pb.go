@@ -3604,7 +3604,7 @@ type Task struct {
 	// Quantisation step exponents of the adaptive codec, one for each vector of an update. An
 	// exponent e gives a grid step of 2^(e/4). The list is empty until a round has set them.
 	Steps []int32 `protobuf:"zigzag32,16,rep,packed,name=steps,proto3" json:"steps,omitempty"`
-	// In jobs with a privacy window, the last UTC day whose rows the round reads, in days since 1970.
+	// A UTC day since 1970: the last of a privacy window, or the one from which devices age baskets.
 	Day int64 `protobuf:"varint,70,opt,name=day,proto3" json:"day,omitempty"`
 	// In masked jobs, identifies the current assignment of nodes to fixed sets; 0 means that the job
 	// has no fixed sets. A value above 1 is the index of the audit record of a regrouping, and the
