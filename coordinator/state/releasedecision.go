@@ -35,7 +35,12 @@ func (t *transition) decideRelease(
 	}
 	m, reviewed := j.WinnerReview(spec)
 	if reviewed && m.Nodes > 0 && own.primaryMetric(j.task()) != task.Unknown {
-		why = j.whyNotByReview(m, served, own, why)
+		rows := own.Examples
+		// Evaluations also count rows with unlisted labels, which have no loss to compare.
+		if protocol.UnlistedLabels.In(t.Speaks()) && int64(m.Nodes) >= own.Nodes {
+			rows = m.Gain.Count
+		}
+		why = j.whyNotByReview(m, served, own, rows, why)
 	}
 	if why != nil {
 		return RunLost, notReleased(why)
@@ -84,7 +89,7 @@ const basketMargin = -20
 // is used if the review covers less than three quarters of the evaluating nodes or of their rows.
 // This can happen if some nodes run an older version.
 func (j *Job) whyNotByReview(
-	m review.Model, served, own Evaluation, byFigures *reasons.Reason,
+	m review.Model, served, own Evaluation, rows int64, byFigures *reasons.Reason,
 ) *reasons.Reason {
 	labelTask := j.task()
 	metricsText := compareMetrics(labelTask, served, own)
@@ -95,9 +100,9 @@ func (j *Job) whyNotByReview(
 	switch nodes := int64(m.Nodes); {
 	case 2*int64(m.WorseNodes) > nodes && 2*nodes >= own.Nodes:
 		return reasons.New(reasons.WorseForNodes, m.WorseNodes, m.Nodes, metricsText)
-	case 2*m.WorseRows > max(m.Gain.Count, own.Examples):
+	case 2*m.WorseRows > max(m.Gain.Count, rows):
 		return reasons.New(reasons.WorseForRows, m.WorseNodes, m.Nodes, m.Gain.Count, metricsText)
-	case 4*nodes < 3*own.Nodes || 4*m.Gain.Count < 3*own.Examples:
+	case 4*nodes < 3*own.Nodes || 4*m.Gain.Count < 3*rows:
 		return byFigures
 	case !m.Gain.Exceeds(margin):
 		return reasons.New(reasons.LossNotLower, metricsText, m.Gain.Count,

@@ -58,3 +58,13 @@ func TestTheReviewDecidesARelease(t *testing.T) {
 		d.run(everybody, c.outcome, c.reason)
 	}
 }
+
+// All nodes compare the models, but many of their rows have an unlisted label and thus no loss.
+func TestMissesDoNotCancelTheReview(t *testing.T) {
+	d := newRecurring(t, 6, "")
+	d.run(everybody, state.RunReleased)
+	d.good, d.review = 19, reviewOf(8, 0, 50, 3)
+	d.run(everybody, state.RunReleased)
+	d.good, d.review = 30, withWorseRows(reviewOf(8, 2, 50, 3), 26)
+	d.run(everybody, state.RunLost, "2 of 8 nodes, which have most of")
+}

@@ -108,6 +108,9 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, e
 		return &rows{Reader: r, selection: *known}, nil
 	}
 	from, err := r.startOf(w)
+	if err == nil && part == store.Validation {
+		maxRows, err = r.listedLimit(maxRows)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -134,6 +137,20 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, e
 	}
 	r.order.selections[c] = new(s.selection)
 	return s, nil
+}
+
+// listedLimit returns the part of a limit on validation rows that is for rows with a listed label.
+// The rest is left for the other rows, which count as misses; see Unlisted.
+func (r *Reader) listedLimit(maxRows int) (int, error) {
+	if !r.isLossy() {
+		return maxRows, nil
+	}
+	s, err := r.count(filter{part: store.Validation, from: earliest, first: r.arrived,
+		until: noDeadline})
+	if err != nil || s.n+s.unlisted <= maxRows {
+		return maxRows, err
+	}
+	return max(1, int(int64(maxRows)*int64(s.n)/int64(s.n+s.unlisted))), nil
 }
 
 // count builds the selection of rows that match a filter, by counting the matches in each block. It

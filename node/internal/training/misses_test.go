@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
+	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -37,14 +38,21 @@ func TestUnlistedClassesCountAsMisses(t *testing.T) {
 		Statistics: stats, Params: params})
 	round.Kind, round.Model = choirv1.RoundKind_ROUND_KIND_EVALUATE, id
 	round.Candidates, round.Reviewed, round.BaselineCounts = [][]byte{id, id}, []uint32{0}, true
-	for version, rows := range map[uint32]int64{protocol.V5: 30, protocol.V6: 40} {
-		round.Protocol = version
+	for _, c := range []struct {
+		version       uint32
+		limit         int
+		correct, rows int64
+	}{{protocol.V5, 99, 20, 30}, {protocol.V6, 99, 20, 40}, {protocol.V6, 20, 10, 20}} {
+		budget := fedtest.Must(examples.NewBudget("", 0))
+		budget.MaxRows = c.limit
+		round.Protocol, b.Examples = c.version, examples.NewPool(budget)
 		u := b.do(round)
 		for _, e := range u.Evaluations {
 			base := baseline.Measure(s, &e, u.Scalars[len(u.Scalars)-baseline.Len(s):])
-			err := task.ByKind(schemas.Category).Check(&e, rows)
-			if err != nil || e.Examples != rows || e.Correct != 20 || base.Metric/10 != 2_000_000/rows {
-				t.Errorf("version %d: %d of %d, baseline %+v: %v", version, e.Correct, e.Examples, base, err)
+			err := task.ByKind(schemas.Category).Check(&e, c.rows)
+			if err != nil || e.Examples != c.rows || e.Correct != c.correct ||
+				base.Metric/10 != 100_000*c.correct/c.rows {
+				t.Errorf("%+v: %d of %d, baseline %+v: %v", c, e.Correct, e.Examples, base, err)
 			}
 		}
 	}
