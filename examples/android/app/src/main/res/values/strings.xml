@@ -17,7 +17,7 @@
     <string name="erase">Erase my purchases</string>
     <string name="erase_question">Erase your purchases from this phone? This does not take back what
         the phone has already sent.</string>
-    <string name="key_lost">This phone has lost the key to your purchases. Erase them to start
-        again.</string>
+    <string name="key_lost">This phone cannot unlock your purchases. If that persists, erase them
+        to start again.</string>
     <string name="failed">That did not work: %s</string>
 </resources>

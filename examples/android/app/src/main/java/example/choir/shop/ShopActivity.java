@@ -81,7 +81,7 @@ public final class ShopActivity extends Activity {
   }
 
   private void erase() {
-    refreshAfter(() -> app.recommenderOrReset().erase());
+    refreshAfter(() -> app.recommenderOrReset(StorageKey::mayBeLost).erase());
   }
 
   private void askForConsent() {
@@ -108,7 +108,7 @@ public final class ShopActivity extends Activity {
         runOnUiThread(() -> show(items));
       } catch (Exception e) {
         String message =
-            StorageKey.isLost(e)
+            StorageKey.mayBeLost(e)
                 ? getString(R.string.key_lost)
                 : getString(R.string.failed, e.getMessage());
         runOnUiThread(() -> Toast.makeText(this, message, Toast.LENGTH_LONG).show());

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Scanner;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.function.Predicate;
 import org.json.JSONArray;
 import org.json.JSONException;
 import org.json.JSONObject;
@@ -43,11 +44,11 @@ public class ShopApp extends Application {
    * deletes the unreadable files and returns an empty node. The old membership then expires, because
    * nothing can sign its withdrawal.
    */
-  synchronized Recommender recommenderOrReset() throws Exception {
+  synchronized Recommender recommenderOrReset(Predicate<Exception> keyIsLost) throws Exception {
     try {
       return recommender();
     } catch (GeneralSecurityException e) {
-      if (!StorageKey.isLost(e)) {
+      if (!keyIsLost.test(e)) {
         throw e;
       }
     }

@@ -59,9 +59,12 @@ final class StorageKey {
 
   /** Reports whether an exception means that the Keystore's key was replaced or is unusable. */
   static boolean isLost(Exception e) {
-    return e instanceof AEADBadTagException
-        || e instanceof UnrecoverableKeyException
-        || e instanceof KeyPermanentlyInvalidatedException;
+    return e instanceof AEADBadTagException || e instanceof KeyPermanentlyInvalidatedException;
+  }
+
+  /** Also accepts a failure that may be temporary, so only the user may act on it. */
+  static boolean mayBeLost(Exception e) {
+    return isLost(e) || e instanceof UnrecoverableKeyException;
   }
 
   /** Unwraps the key in a file, which it creates on first use. */

@@ -53,7 +53,7 @@ public final class TrainingService extends JobService {
         if (app.hasConsent()) {
           app.recommender().train(app.server(), () -> app.hasConsent() && !stopped.get());
         } else {
-          app.recommenderOrReset().leave();
+          app.recommenderOrReset(StorageKey::isLost).leave();
         }
       } catch (Exception e) {
         Log.w(ShopApp.TAG, "background job", e);
