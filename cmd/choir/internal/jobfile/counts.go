@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io"
 
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // negotiateCounts drops the bound on each device's counts if the coordinators are too old to
@@ -30,4 +32,20 @@ func (s *Submission) negotiateCounts(ctx context.Context, to Federation, stderr 
 	s.unboundedCounts = true
 	s.Spec, err = s.resolve()
 	return err
+}
+
+// keepCounts is called when a job file updates the job `present`. Unbounded counts stay so unless
+// the file sets a newer protocol. A job that starts to count gets the default of a new job.
+func (s *Submission) keepCounts(
+	ctx context.Context, to Federation, present *choirv1.JobSpec, stderr io.Writer,
+) error {
+	settings, err := jobspec.Settings(present)
+	if err != nil {
+		return err
+	}
+	if was := (job.Description{Settings: *settings}); !was.BoundsCounts() {
+		return s.negotiateCounts(ctx, to, stderr)
+	}
+	s.unboundedCounts = !settings.BoundedCounts && !protocol.BoundedCounts.In(s.file.Protocol)
+	return nil
 }

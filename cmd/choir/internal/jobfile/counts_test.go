@@ -21,6 +21,7 @@ func TestNewDeviceJobsBoundTheirCountsAndUpdatesKeepTheChoice(t *testing.T) {
 		{boosted + devices, "protocol: 6", "", federation{protocol: protocol.V5}, false, true},
 		{boosted + devices + "protocol: 5", "", "", current, false, false},
 		{logistic + devices, "", "", current, false, false},
+		{devices, boosted, "", current, false, true},
 		{boosted, "", "", current, false, false},
 	} {
 		present, settings, note := submitted(t, c.keys, c.to)

@@ -40,7 +40,9 @@ func (s *Submission) NegotiateUpdate(
 		return err
 	}
 	s.keepHistograms(present)
-	s.unboundedCounts = !protocol.BoundedCounts.In(max(present.Protocol, s.file.Protocol))
+	if err := s.keepCounts(ctx, to, present, stderr); err != nil {
+		return err
+	}
 	if err := s.keepCodec(present); err != nil {
 		return err
 	}
