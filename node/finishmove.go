@@ -20,7 +20,7 @@ var ErrMoveNotRecorded = errors.New("officers may still see this move as unfinis
 
 // FinishMove destroys the rows, models and keys of a node that has moved. code is the Move.Code
 // that its successor shows after ImportMove. It signs nothing, so the node stays outstanding for
-// erasure orders; prefer FinishMoveAndReport.
+// erasure orders. Use FinishMoveAndReport unless the node cannot be opened.
 func FinishMove(ctx context.Context, dir, code string) error {
 	_, err := destroyMoved(ctx, dir, code, func(*Left) {})
 	return err

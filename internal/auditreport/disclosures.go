@@ -83,7 +83,8 @@ func newOutsideRounds() OutsideRounds {
 				Content: "A draft schema shows a party's column names, ranges, categories, items and " +
 					"classes, which then reach all parties in invitations and releases. A listed value " +
 					"needs 3 customers, or else 3 groups or 3 rows, unless the owner declares the column's " +
-					"values public. Drafts from before version 6 can list the values of a single customer. " +
+					"values public. Schemas that are hand-written, drafted by choir try or older than " +
+					"version 6 can list the values of a single customer. " +
 					"Owners send drafts by hand, so no policy or setting stops them, epsilon does not " +
 					"cover them, and erasures do not change them."},
 		},

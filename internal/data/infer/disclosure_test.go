@@ -98,12 +98,15 @@ func TestTinyDrafts(t *testing.T) {
 
 func TestRareSentencesAreNoClasses(t *testing.T) {
 	for _, c := range []struct {
-		distinct int
-		public   []string
-		text     bool
-	}{{30, nil, true}, {30, []string{"y"}, false}, {15, nil, false}} {
+		rows, distinct int
+		public         []string
+		text           bool
+	}{
+		{30, 30, nil, true}, {30, 30, []string{"y"}, false}, {30, 15, nil, false},
+		{120, 60, nil, true}, {180, 60, nil, false},
+	} {
 		text := "x,y\n"
-		for i := range 30 {
+		for i := range c.rows {
 			text += fmt.Sprintf("%d.5,thanks\n1.5,we will refund order %d\n", i, i%c.distinct)
 		}
 		d, err := FromFiles("", []File{{Name: "a.csv", Reader: strings.NewReader(text)}},

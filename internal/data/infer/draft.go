@@ -211,7 +211,7 @@ func (d *drafter) draft() (*Draft, error) {
 	}
 	if len(label.column.Categories) > 0 && !label.namesItems() &&
 		(label.withheld || label.mayBePersonal()) {
-		const warning = "the schema lists all values of the label; make sure that none is a person's " +
+		const warning = "the schema lists values of the label; make sure that none is a person's " +
 			"name or id"
 		label.note = joinNotes("warning: "+warning, label.note)
 		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", label.name, warning))

@@ -51,14 +51,16 @@ func (c *collection) detectGroup() (name string) {
 			func(p *profile) bool { return !e.namesCustomers(p) && !p.isDates() })
 	}
 	for _, s := range c.columns {
-		taken := slices.ContainsFunc([]string{c.options.Label, c.options.NodesBy, c.choices.Owner,
+		taken := slices.ContainsFunc([]string{c.options.Label, c.options.NodesBy,
 			c.choices.Time, c.choices.Since}, func(other string) bool { return c.column(other) == s })
+		// An order number may stand in for the customer, but other order numbers come first.
+		isOwner := c.column(c.choices.Owner) == s
 		if taken || slices.ContainsFunc(c.choices.Keep,
 			func(other string) bool { return c.column(other) == s }) ||
 			slices.Contains(s.in, nil) || !s.every((*profile).mayNameGroups) {
 			continue
 		}
-		rows, isNamed := 0, s.in[0].header.Reference
+		rows, isNamed := 0, s.in[0].header.Reference && !isOwner
 		c.each(s, func(e *nodeFile, p *profile) { rows += e.groupedRows(p, witnesses[e]) })
 		if rows > 0 && (isNamed && !bestNamed || isNamed == bestNamed && rows > bestRows) {
 			name, bestRows, bestNamed = s.name, rows, isNamed
@@ -110,6 +112,9 @@ func (d *drafter) groupedRows(p *profile, witnesses []*profile) int {
 		case !d.namesCustomers(other) && 2*other.values >= d.logged-len(repeats):
 			dated, together = true, together || d.shareTime(p, repeats, other)
 		}
+	}
+	if d.namesCustomers(p) && !(together && p.header.Reference) {
+		return 0
 	}
 	// Without a common time, trust the column's name unless its numbers restart, as they may each
 	// day. Rows with the same number are then far apart.

@@ -291,19 +291,23 @@ func (p *profile) withoutPersonalItems(items []string) []string {
 	return listed
 }
 
-// isFreeText reports whether most of a label's values are sentences of a single row or person. A
-// few stray sentences among frequent classes do not make it a text.
+// isFreeText reports whether most of a label's values are rare sentences. A short list is a text
+// only if many rows have a sentence of one person, because few-shot classes are rare too.
 func (d *drafter) isFreeText(p *profile) bool {
-	counter, sentences, rows := d.countSupport(d.person, []*profile{p}), 0, 0
+	counter, sentences, singleRows := d.countSupport(d.person, []*profile{p}), 0, 0
 	for value, n := range p.words {
 		letters := []rune(value)
 		unspaced := int(shareOf(letters, coltype.Unspaced) * float64(len(letters)))
-		if len(strings.Fields(value))+unspaced/2 > minTextWords &&
-			(n == 1 || counter.count(p, value) == 1) {
-			sentences, rows = sentences+1, rows+n
+		supporters := cmp.Or(counter.count(p, value), n)
+		if len(strings.Fields(value))+unspaced/2 <= minTextWords || supporters >= MinDraftOwners {
+			continue
+		}
+		sentences++
+		if supporters == 1 {
+			singleRows += n
 		}
 	}
-	return 2*sentences > len(p.words) && (sentences > fewIDs || 4*rows >= p.values)
+	return 2*sentences > len(p.words) && (sentences > fewIDs || 4*singleRows >= p.values)
 }
 
 // asItem converts a category column to an id column with the same listed values.

@@ -46,8 +46,8 @@ func (c *supportCounter) addUnrecorded(files *collection, e *nodeFile) error {
 	}
 	d := &drafter{name: e.name, how: e.how, byName: map[string]int{},
 		inherits: inheritance{group: e.inherits.group, columns: e.inherits.columns}}
+	cells := map[string]string{}
 	d.afterRow = func() {
-		cells := map[string]string{}
 		for _, p := range d.columns {
 			cells[p.name], p.cell = p.cell, ""
 		}

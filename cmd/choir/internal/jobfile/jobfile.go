@@ -174,6 +174,12 @@ func newSubmission(
 		if err != nil {
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
 		}
+		if err := rowsfile.CheckLabelListed(table); err != nil {
+			fmt.Fprintf(stderr, "%s: warning: %v\n", path, err)
+		}
+		if err := rowsfile.CheckMayLeave(s.SchemaFile, nil); err != nil {
+			fmt.Fprintf(stderr, "%s: warning: every node gets the job's schema, but %v\n", path, err)
+		}
 		s.schema, s.TableSettings = table.WithoutKeys(), tablespec.Of(table).Encode()
 		s.schema, s.Encoders, err = encoderloader.Resolve(ctx, &cli.Terminal{Err: stderr}, s.schema,
 			filepath.Dir(s.SchemaFile))

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer"
+	"choir.example/internal/data/schemas"
 )
 
 // localMark starts the line of a schema file that names infer.LocalColumns. It is a comment, so it
@@ -36,4 +38,17 @@ func CheckMayLeave(path string, public []string) error {
 		}
 	}
 	return nil
+}
+
+// CheckLabelListed returns an error if drafts have withheld so much of a label that a model has
+// nothing to tell apart.
+func CheckLabelListed(s *schemas.Schema) error {
+	all := s.LabelColumn().Categories
+	listed := slices.DeleteFunc(slices.Clone(all), schemas.IsFiller)
+	if len(listed) == len(all) || len(listed) >= 2 {
+		return nil
+	}
+	return fmt.Errorf("the schema lists fewer than two values of the label %s, because rare ones "+
+		"were withheld; draft it from more rows or, if the values are public, with %s", s.Label,
+		dialects.FlagText("public-values", s.Label))
 }

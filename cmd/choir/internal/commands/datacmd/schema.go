@@ -11,7 +11,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
@@ -212,7 +214,22 @@ func shareableSchema(
 		fmt.Fprintln(t.Err, "note: a job sends every value listed here to all nodes and coordinators; "+
 			"check that none of them is personal data")
 	}
+	warnOfLocalDraft(t, whole.Name)
 	return shared, nil
+}
+
+// warnOfLocalDraft warns if choir up created the table from a draft that lists rare values. The
+// table cannot tell those from values that a person has declared.
+func warnOfLocalDraft(t *cli.Terminal, table string) {
+	folder := upfolder.Nearest()
+	path := folder.Path(shopsfile.Schema)
+	if s, err := rowsfile.ReadTableSchema(path); folder == "" || err != nil || s.Name != table {
+		return
+	}
+	if err := rowsfile.CheckMayLeave(path, nil); err != nil {
+		fmt.Fprintf(t.Err, "warning: do not send this schema to other parties, because %v; for them, "+
+			"use --draft FILE\n", err)
+	}
 }
 
 // countListedValues returns the total number of category values and ids that the schema's columns

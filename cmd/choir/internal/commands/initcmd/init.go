@@ -71,6 +71,9 @@ func (c *Command) Run(t *cli.Terminal) error {
 		return usererr.WithHint(fmt.Errorf("the drafts conflict:\n%w", err), "ask the parties for "+
 			"corrected drafts, or leave out a column with --ignore COLUMN")
 	}
+	if err := rowsfile.CheckLabelListed(schema); err != nil {
+		return err
+	}
 	schema.TestSplit = true
 	warnings = append(warnings, c.draftWarnings(schema)...)
 	j := jobPlan{schema: schema, parties: cmp.Or(c.Parties, len(drafts)), plain: c.Plain,
