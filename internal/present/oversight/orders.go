@@ -91,8 +91,8 @@ func (n Outstanding) String() string {
 		audit.OutcomePartial:   "partial: " + gapsText(n.Gaps),
 		audit.OutcomeLost: "the node cannot carry out the order, for example after it was restored " +
 			"from a backup; run choir privacy erase --again",
-		audit.OutcomeInherited: "holds rows restored from another node that the order covers; run " +
-			"choir privacy erase --again",
+		audit.OutcomeInherited: "holds rows restored from another node that the order covers; " +
+			"unless the order moved with them, run choir privacy erase --again",
 	}[n.Outcome]
 	if n.Revoked && n.Outcome == "" {
 		why = "no longer a member"

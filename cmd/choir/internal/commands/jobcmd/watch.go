@@ -208,7 +208,8 @@ func (w *watcher) releaseMetrics(v jobView) []string {
 	lines := slices.Concat(v.qualityText(), v.Standing.Lines())
 	if len(lines) > 0 && !w.justPublished {
 		lines = slices.Insert(lines, 0, fmt.Sprintf(
-			"the metrics below are those of release %d, which was published earlier", v.Release))
+			"the metrics below are those of release %d, from round %d; the job has published nothing since",
+			v.Release, v.ReleasedRound))
 	}
 	w.justPublished = false
 	return lines

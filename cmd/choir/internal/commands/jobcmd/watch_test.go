@@ -73,15 +73,16 @@ func TestWatchSaysWhenMetricsAreThoseOfAnEarlierRelease(t *testing.T) {
 		release uint64
 		want    string
 	}{
-		{"resting", 1, "those of release 1, which was published earlier\nj: AUC"},
+		{"resting", 1, "those of release 1, from round 5; the job has published nothing since\nj: AUC"},
 		{"running", 1, "running"},
 		{"resting", 2, "published release 2\nj: resting\nj: AUC"},
 		{"running", 2, "running"},
-		{"resting", 2, "those of release 2, which was published earlier\nj: AUC"},
+		{"resting", 2, "those of release 2, from round 10; the job has published nothing since\nj: AUC"},
 	} {
 		out.Reset()
 		err := w.print(jobView{Name: "j", State: c.state, Release: c.release,
-			Variants: []view.Variant{{Name: "float32", Published: true, Metrics: auc(.8)}}})
+			ReleasedRound: 5 * c.release,
+			Variants:      []view.Variant{{Name: "float32", Published: true, Metrics: auc(.8)}}})
 		if err != nil || !strings.Contains(out.String(), c.want) {
 			t.Errorf("status %d prints\n%s%v", i, &out, err)
 		}
