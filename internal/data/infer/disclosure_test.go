@@ -2,6 +2,7 @@ package infer
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,6 +60,23 @@ func TestDraftsCountOwnersElseGroupsElseRows(t *testing.T) {
 		told := strings.Contains(fmt.Sprint(d.Warnings, d.Remarks), `"two"`)
 		if err := d.Schema.Validate(); err != nil || told != (c.PublicValues == nil) {
 			t.Errorf("%+v: %v, %q, %q", c, err, d.Warnings, d.Remarks)
+		}
+	}
+}
+
+// The file has only four customers.
+func TestFewCustomersAreStillCounted(t *testing.T) {
+	text := regexp.MustCompile(`(?m)^\d`).ReplaceAllString(withRareValues(), "C100$0")
+	text = strings.Replace(text, "who,cart", "customer_id,order_id", 1)
+	for _, choices := range []Choices{{}, {Baskets: true}, {Keep: []string{"customer_id"}}} {
+		d, err := partyDraft(text, "sku", choices)
+		if err != nil {
+			t.Fatal(err)
+		}
+		last := d.Schema.Columns[len(d.Schema.Columns)-1]
+		if got := fmt.Sprint(d.Schema.LabelColumn().Categories); got != "[a b c owners]" ||
+			choices.Baskets && last.By != "customer_id" {
+			t.Errorf("%+v: lists %s, history by %q", choices, got, last.By)
 		}
 	}
 }

@@ -119,6 +119,9 @@ func (d *drafter) customerColumn(item *profile) *profile {
 			others = append(others, p)
 		}
 	}
+	if len(found) == 0 && d.choices.Baskets { // a small log may have few or no returning customers
+		found = slices.DeleteFunc(d.customerColumns(), func(p *profile) bool { return p == item })
+	}
 	if len(found) > 1 {
 		return d.likeliestCustomer(found)
 	}

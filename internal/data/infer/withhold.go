@@ -29,6 +29,9 @@ func (c *collection) withhold(all *drafter, out *Draft) error {
 		}
 	}
 	who := all.person
+	if customers := all.customerColumns(); len(customers) > 0 { // even if they are few, or an input
+		who = all.likeliestCustomer(customers)
+	}
 	if owner != "" {
 		who = c.column(owner).all
 	} else if who != nil && 2*who.values < all.rows {

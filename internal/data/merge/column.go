@@ -104,6 +104,8 @@ func (m *merger) unifyKinds(out *schemas.Column, u *use, first use) bool {
 // rule extends describe with the settings on which drafts must agree.
 func rule(c *schemas.Column) string {
 	switch {
+	case c.By != "":
+		return "a history per " + c.By
 	case c.Filled:
 		return "true if filled"
 	case c.OneOf != nil:

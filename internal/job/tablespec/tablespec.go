@@ -28,6 +28,8 @@ type Settings struct {
 	// Merged is true once a merge or a proposal has added to the job's schema. Job updates then keep
 	// the values and ranges that the schema file lacks.
 	Merged bool `json:"merged,omitempty"`
+	// Local names the columns that list rare values, which an invitation must not pass on unasked.
+	Local []string `json:"local,omitempty"`
 }
 
 // Of returns the settings of a table's schema.

@@ -1,6 +1,7 @@
 package rowsfile
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -16,25 +17,35 @@ import (
 // follows copies of the file, but changes neither the schema's digest nor who can read it.
 const localMark = "# not for other parties, because these columns list rare values: "
 
-// CheckMayLeave returns an error if a schema file was drafted for local use and lists rare values,
-// except in the columns that the user declares public.
-func CheckMayLeave(path string, public []string) error {
+// LocalColumns returns the columns in which a schema file that was drafted for local use lists rare
+// values.
+func LocalColumns(path string) ([]string, error) {
 	text, err := os.ReadFile(path)
 	_, rest, marked := strings.Cut(string(text), localMark)
 	if err != nil || !marked {
-		return err
+		return nil, err
 	}
 	line, _, _ := strings.Cut(rest, "\n")
 	var mark struct {
 		Columns []string `yaml:"columns"`
 	}
-	if err := yamlfile.Decode(path, []byte("columns: "+line), &mark); err != nil {
-		return err
-	}
-	for _, column := range mark.Columns {
+	err = yamlfile.Decode(path, []byte("columns: "+line), &mark)
+	return mark.Columns, err
+}
+
+// CheckMayLeave returns an error if a schema file has LocalColumns that the user has not declared
+// public.
+func CheckMayLeave(path string, public []string) error {
+	local, err := LocalColumns(path)
+	return cmp.Or(err, CheckPublic(path, local, public))
+}
+
+// CheckPublic returns an error unless all local columns of the named schema are declared public.
+func CheckPublic(schema string, local, public []string) error {
+	for _, column := range local {
 		if !slices.ContainsFunc(public, func(name string) bool { return infer.SameName(name, column) }) {
 			return fmt.Errorf("%s was drafted for your own nodes: column %s lists values that fewer than "+
-				"%d customers have or that may be personal", path, column, infer.MinDraftOwners)
+				"%d customers have or that may be personal", schema, column, infer.MinDraftOwners)
 		}
 	}
 	return nil

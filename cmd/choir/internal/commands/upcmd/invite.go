@@ -190,6 +190,9 @@ func (c *InviteCommand) newInvitation(
 	}
 	var jobs []invitedJob
 	for _, status := range statuses {
+		if err := c.checkValuesOf(status); err != nil {
+			return inv, err
+		}
 		j, err := describeInvitedJob(ctx, f, status, schemaFiles[status.Name])
 		if err == nil && d != nil {
 			j.Dialect, err = c.dialectFor(ctx, d, j)

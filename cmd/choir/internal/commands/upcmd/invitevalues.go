@@ -7,8 +7,26 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer"
+	"choir.example/internal/job/tablespec"
 	"choir.example/internal/usererr"
+	choirv1 "choir.example/proto/choir/v1"
 )
+
+const publicValuesHint = "if the new node may see them, pass --public-values COLUMN; otherwise " +
+	"start a federation from drafts, as in docs/how-to/parties.md"
+
+// checkValuesOf refuses a job whose schema lists rare values, also where its file is not at hand.
+func (c *InviteCommand) checkValuesOf(j *choirv1.JobStatus) error {
+	settings, err := tablespec.Parse(j.TableSettings)
+	if err != nil {
+		return err
+	}
+	err = rowsfile.CheckPublic("the schema of job "+j.Name, settings.Local, c.PublicValues)
+	if err != nil {
+		return usererr.WithHint(err, publicValuesHint)
+	}
+	return nil
+}
 
 // withholdValues keeps the local shops' rare values from an invited party. d may be nil.
 //
@@ -23,8 +41,7 @@ func (c *InviteCommand) withholdValues(t *cli.Terminal, d *deployment, inv *invi
 			continue
 		}
 		if err := rowsfile.CheckMayLeave(j.job.SchemaFile, c.PublicValues); err != nil {
-			return usererr.WithHint(err, "if the new node may see them, pass --public-values COLUMN; "+
-				"otherwise start a federation from drafts, as in docs/how-to/parties.md")
+			return usererr.WithHint(err, publicValuesHint)
 		}
 	}
 	inv.withholdMarkers(t)
