@@ -19,12 +19,12 @@ import (
 
 func TestTrainingACopyOfTheModelIsReported(t *testing.T) {
 	tier.Programs.Require(t)
-	for target, want := range map[string]bool{"copy.deepcopy(model)": true, "model": false} {
+	for target, want := range map[string]bool{`list(model["w"])`: true, `model["w"]`: false} {
 		x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 2}, Rounds: 1}, "json", `
-import choir, copy
+import choir
 @choir.trainer
 def train(model, rows, task):
-    `+target+`["w"][0] += 0.5
+    `+target+`[0] += 0.5
     return 1
 @choir.evaluator
 def evaluate(model, task):

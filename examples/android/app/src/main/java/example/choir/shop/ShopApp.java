@@ -41,8 +41,8 @@ public class ShopApp extends Application {
 
   /**
    * Opens the node for erasing or leaving, which must work even if the key is lost. In that case it
-   * deletes the unreadable files and returns an empty node. The old membership then expires, because
-   * nothing can sign its withdrawal.
+   * deletes the unreadable files and returns an empty node. The old membership then expires,
+   * because nothing can sign its withdrawal.
    */
   synchronized Recommender recommenderOrReset(Predicate<Exception> keyIsLost) throws Exception {
     try {

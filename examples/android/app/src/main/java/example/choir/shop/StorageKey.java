@@ -50,7 +50,7 @@ final class StorageKey {
     return generator.generateKey();
   }
 
-  /** Deletes the Keystore's key, so that {@link #wrappingKey} creates a new one. */
+  /** Deletes the Keystore's key, so that its next use creates a new one. */
   static void deleteWrappingKey() throws GeneralSecurityException, IOException {
     KeyStore store = KeyStore.getInstance(KEYSTORE);
     store.load(null);
