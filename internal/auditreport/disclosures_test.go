@@ -59,5 +59,5 @@ func TestOutsideRoundsFollowsThePolicy(t *testing.T) {
 }
 
 func TestReportListsDrafts(t *testing.T) {
-	wantOnPage(t, New(baseRecords(), Config{}), "Drafts from before version 6")
+	wantOnPage(t, New(baseRecords(), Config{}), "can list the values of a single customer")
 }
