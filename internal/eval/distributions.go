@@ -15,8 +15,8 @@ func studentTail(t, df float64) float64 {
 	return mathext.RegIncBeta(df/2, .5, df/(df+t*t)) / 2
 }
 
-// studentCritical returns the two-sided critical value: the t for which P(|T| ≤ t) = confidence.
-func studentCritical(confidence, df float64) float64 {
+// StudentCritical returns the two-sided critical value: the t for which P(|T| ≤ t) = confidence.
+func StudentCritical(confidence, df float64) float64 {
 	x := mathext.InvRegIncBeta(df/2, .5, 1-confidence)
 	return math.Sqrt(df * (1 - x) / x)
 }

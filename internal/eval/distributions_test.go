@@ -17,6 +17,6 @@ func TestStudentMatchesSciPy(t *testing.T) {
 		{.95, 1, 12.706204736174694}, {.95, 4, 2.7764451051977934}, {.95, 11, 2.200985160091639},
 		{.99, 59, 2.6617587521629673}, {.95, 1e6, 1.959966356814107}, {.95, 1e8, 1.959964008262766},
 	} {
-		checkClose(t, "critical value", studentCritical(c.confidence, c.df), c.want, 1e-6)
+		checkClose(t, "critical value", StudentCritical(c.confidence, c.df), c.want, 1e-6)
 	}
 }

@@ -104,7 +104,7 @@ func (c ClusteredInterval) marginOfSum(terms []float64, rows int) float64 {
 	for _, term := range terms {
 		squares += term * term
 	}
-	return studentCritical(c.Confidence, n-1) * math.Sqrt(squares*n/(n-1))
+	return StudentCritical(c.Confidence, n-1) * math.Sqrt(squares*n/(n-1))
 }
 
 // influences returns how much each row moves the metric, in a linear approximation (the influence

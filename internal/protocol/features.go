@@ -256,6 +256,8 @@ const (
 	AnonymousBaskets Feature = V6
 	// UnlistedLabels makes evaluations count rows with an unlisted class or item as misses.
 	UnlistedLabels Feature = V6
+	// Scorecards compares a release with each node's own baselines, and adds verdicts to backtests.
+	Scorecards Feature = V6
 
 	// Privacy
 	//

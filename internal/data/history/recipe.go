@@ -29,15 +29,19 @@ type timing struct {
 }
 
 func timingOf(s *schemas.Schema) timing {
-	delay := int64(schemas.LabelDelay(s) / time.Second)
+	delay := schemas.LabelDelay(s)
 	if !schemas.IsForecast(s) {
-		return timing{step: day, rowAge: 1, labelAge: max(delay, 1)}
+		return timing{step: day, rowAge: 1, labelAge: max(int64(delay/time.Second), 1)}
 	}
 	horizon, step := schemas.HorizonAndStep(s.History)
+	return seriesTiming(horizon, step, delay)
+}
+
+func seriesTiming(horizon, step, delay time.Duration) timing {
 	t := timing{step: int64(step / time.Second), season: int64(Season(step) / time.Second)}
 	t.rowAge = int64(horizon/time.Second) - t.step/slotsPerStep
 	// A forecast is made one horizon before its row, and the label delay counts back from then.
-	t.labelAge = t.rowAge + delay
+	t.labelAge = t.rowAge + int64(delay/time.Second)
 	return t
 }
 

@@ -11,7 +11,7 @@ import (
 // Like a release's validation metric, it is the result without personalisation, except for baskets.
 // BacktestKey returns nil unless the test rows are the newest rows.
 func (r *Result) BacktestKey() []byte {
-	value, baseline := r.BestModel.Shared.primary(), r.Baseline.primary()
+	value, baseline := r.BestModel.Shared.Primary(), r.Baseline.Primary()
 	if !r.Split.Newest || math.IsNaN(value) || math.IsNaN(baseline) {
 		return nil
 	}
@@ -26,7 +26,7 @@ func (r *Result) BacktestKey() []byte {
 # random split, until the schema's label or inputs change.
 `
 	if r.Slices != nil {
-		value, rows = r.BestModel.Federated.primary(), r.Slices[0].Baskets
+		value, rows = r.BestModel.Federated.Primary(), r.Slices[0].Baskets
 		comment = `# Result of choir try on later baskets, as nodes serve the model. Each basket
 # counts as one row. The baseline is ` + r.Slices[0].Baseline + `. choir status shows both
 # until the schema's label or inputs change.

@@ -54,13 +54,13 @@ func TestFederationFindsNewItems(t *testing.T) {
 		whole.Baskets != 200 || r.Slices[2].Baskets != 0 {
 		t.Errorf("an order or a customer was divided: %s", jsonOf(t, r))
 	}
-	if !unseen.wins() || unseen.Local.primary() > .4 || whole.Baseline != buyAgain ||
-		min(unseen.Federated.primary(), unseen.Shared.primary(), unseen.Pooled.primary()) < .6 ||
-		whole.Shared.primary() == whole.Federated.primary() {
+	if !unseen.wins() || unseen.Local.Primary() > .4 || whole.Baseline != buyAgain ||
+		min(unseen.Federated.Primary(), unseen.Shared.Primary(), unseen.Pooled.Primary()) < .6 ||
+		whole.Shared.Primary() == whole.Federated.Primary() {
 		t.Error(jsonOf(t, r.Slices))
 	}
-	backtest := fmt.Sprintf("value: %f, baseline: %f, rows: 200,", whole.Federated.primary(),
-		whole.BuyAgain.primary())
+	backtest := fmt.Sprintf("value: %f, baseline: %f, rows: 200,", whole.Federated.Primary(),
+		whole.BuyAgain.Primary())
 	if key := string(r.BacktestKey()); !strings.Contains(key, backtest) {
 		t.Errorf("no %q in %s", backtest, key)
 	}
@@ -94,7 +94,7 @@ func TestTestBasketsDoNotAffectTraining(t *testing.T) {
 	}
 	a, b := run(t, basketConfig(t, receipts())), run(t, basketConfig(t, returns))
 	want, got := jsonOf(t, a.BestModel.Validation), jsonOf(t, b.BestModel.Validation)
-	if got != want || got == "{}" || a.Baseline.primary() == b.Baseline.primary() {
+	if got != want || got == "{}" || a.Baseline.Primary() == b.Baseline.Primary() {
 		t.Errorf("got %s, want %s; the baselines are %v and %v", got, want, a.Baseline, b.Baseline)
 	}
 }

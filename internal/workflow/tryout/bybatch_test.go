@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 )
 
 // Computing features batch by batch does not change any metric.
@@ -33,8 +34,8 @@ func TestFeaturesByBatchGiveTheSameMetrics(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return []any{m.Federated.values, m.Local.values, m.Pooled.values, m.Validation.values,
-			metricsOf(m.task, m.baselineScores(f)...).values}
+		return []any{m.Federated.Values, m.Local.Values, m.Pooled.Values, m.Validation.Values,
+			scorecard.Combine(m.Task, m.baselineScores(f)...).Values}
 	}
 	want := figures()
 	whole, err := newTrial(c, f, one)

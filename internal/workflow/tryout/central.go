@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/eval/standalone"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -25,7 +26,7 @@ type centralModel struct {
 
 // localResult holds the scores of a node's local model, which is trained only on that node's rows.
 type localResult struct {
-	test, validation scores
+	test, validation scorecard.Scores
 	losses           []float32      // loss of each validation row
 	minEffect        eval.MinEffect // smallest loss difference that counts as an improvement
 }
@@ -47,8 +48,11 @@ func (t *trial) runLocal(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
-	s := scorer{comparisonTask(m.task, t.data), t.data, m.Network.Outputs()}
-	predict := modelPredictor(p, nil)
+	s, err := newScorer(m.Model, t.data)
+	if err != nil {
+		return err
+	}
+	predict := scorecard.Shared(p)
 	t.local[i] = &localResult{s.test(n, predict), s.validation(n, predict),
 		loss.Append(nil, own.ValidationRows, own.ValidationHas), loss.MinEffect()}
 	return nil

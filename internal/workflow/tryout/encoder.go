@@ -63,9 +63,9 @@ func (r *Result) EncoderNote() string {
 		text += fmt.Sprintf(" (95 %% confidence interval %s)", g.Interval())
 	}
 	switch {
-	case g.clearlyAbove():
+	case g.ClearlyAbove():
 		return text + "."
-	case g.clearlyBelow():
+	case g.ClearlyBelow():
 		text += ", so it makes the model worse; try again without the encoder."
 	default:
 		text += ", which is not statistically significant; n-gram models are smaller and faster."

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 	"choir.example/simulate/dataset"
 )
@@ -38,6 +39,8 @@ type node struct {
 	train, validation, test []int
 	// trainVal holds the node's training and validation rows, and testRecords holds its test rows.
 	trainVal, testRecords []*record
+	naive                 []history.Naive // for the test rows of time series
+	unlisted              int64           // number of further test rows, whose label the schema does not list
 }
 
 // shard holds all rows of one node.
@@ -85,7 +88,7 @@ func loadFleet(c Config) (*fleet, error) {
 		return nil, errors.New("no node has enough rows for both training and testing")
 	}
 	if f.testSplit.Newest && f.series != nil {
-		f.series.forecast(c.Schema, records, f.trainVal())
+		f.forecast(c.Schema, records)
 	} else {
 		f.series = nil
 	}

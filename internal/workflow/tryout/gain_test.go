@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/task"
 )
@@ -27,15 +28,15 @@ func scored(t *testing.T, c Config) (*fleet, scorer) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return f, scorer{labelTask, d, 1}
+	return f, scorer{scorecard.Scorer{Task: labelTask, Stats: d.Statistics, Outputs: 1}, d}
 }
 
 // sheetsOf evaluates a prediction function on each node.
-func sheetsOf(f *fleet, s scorer, predict func(node int, row schemas.Row) float64) (all []scores) {
+func sheetsOf(f *fleet, s scorer, predict func(node int, row schemas.Row) float64) (all []scorecard.Scores) {
 	for i := range f.evaluated {
 		n := &f.evaluated[i]
-		all = append(all, s.test(n, func(_ int, rows []schemas.Row, _, out []float32) {
-			for k, row := range rows {
+		all = append(all, s.test(n, func(b scorecard.Batch, _, out []float32) {
+			for k, row := range b.Rows {
 				out[k] = float32(predict(i, row))
 			}
 		}))
@@ -54,7 +55,7 @@ func TestNoRowIsRankedAgainstAnotherNodes(t *testing.T) {
 		return fmt.Sprintf("%d,0.5,%v", 1+i, i%10 == 0 == (shop == 0))
 	}))
 	rates := sheetsOf(f, s, func(node int, _ schemas.Row) float64 { return float64(4*node - 2) })
-	if got := metricsOf(s.task, rates...); got.primary() != .5 {
+	if got := scorecard.Combine(s.Task, rates...); got.Primary() != .5 {
 		t.Errorf("AUC %v", got)
 	}
 }
@@ -75,7 +76,7 @@ func TestIntervalsHoldTheTruth(t *testing.T) {
 			return fmt.Sprintf("%d,0.5,%v", 1+who, who%3 == 0)
 		}))
 		rng := rand.New(rand.NewPCG(1, 2))
-		noisy := func() []scores {
+		noisy := func() []scorecard.Scores {
 			noise := map[float64]float64{}
 			return sheetsOf(f, s, func(_ int, row schemas.Row) float64 {
 				if noise[row[0]] == 0 {
@@ -87,7 +88,7 @@ func TestIntervalsHoldTheTruth(t *testing.T) {
 		const tries = 300
 		misses := 0
 		for range tries {
-			if g := s.gain(f.evaluated, noisy(), noisy()); g.clearlyAbove() || g.clearlyBelow() {
+			if g := s.gain(f.evaluated, noisy(), noisy()); g.ClearlyAbove() || g.ClearlyBelow() {
 				misses++
 			}
 		}
@@ -103,9 +104,9 @@ func TestIntervalsHoldTheTruth(t *testing.T) {
 func TestTheIntervalOfAnRMSE(t *testing.T) {
 	t.Parallel()
 	f, s := scored(t, parcels(t, 300, func(kg float64, _ int) float64 { return kg }))
-	off := func(by func() float64) []scores {
+	off := func(by func() float64) []scorecard.Scores {
 		return sheetsOf(f, s, func(_ int, row schemas.Row) float64 {
-			return float64(s.encodeLabel(row, row[1]+by())[0])
+			return float64(s.OutputsFor(row[1] + by())[0])
 		})
 	}
 	turn := 3.0

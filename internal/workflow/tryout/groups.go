@@ -42,20 +42,3 @@ func markGroups(s *schemas.Schema, records []*record) {
 func groupsIn(records []*record) [][]*record {
 	return groupBy(records, func(r *record) int32 { return r.group })
 }
-
-// hasEnoughGroups reports whether the nodes' test rows have minGroups groups. With a boolean label,
-// each class needs that many.
-func hasEnoughGroups(s *schemas.Schema, nodes []node) bool {
-	boolean, label := s.LabelColumn().Kind == schemas.Boolean, s.LabelPlace()
-	negative, positive := map[int32]bool{}, map[int32]bool{}
-	for _, n := range nodes {
-		for _, r := range n.testRecords {
-			if boolean && r.row[label] == 1 {
-				positive[r.group] = true
-			} else {
-				negative[r.group] = true
-			}
-		}
-	}
-	return len(negative) >= minGroups && (!boolean || len(positive) >= minGroups)
-}

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/model/task"
 )
 
@@ -61,8 +62,8 @@ func TestIntervalsCountGroups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := scorer{task.ByKind(schemas.Boolean), f.data, 1}
-		var guesses, constants []scores
+		s := scorer{scorecard.Scorer{Task: task.ByKind(schemas.Boolean)}, f.data}
+		var guesses, constants []scorecard.Scores
 		for _, n := range f.evaluated {
 			var logits, y []float32
 			for _, r := range n.testRecords {
@@ -70,8 +71,10 @@ func TestIntervalsCountGroups(t *testing.T) {
 				y = append(y, r.row.Label(f.data.Schema))
 			}
 			zero := make([]float32, len(y))
-			guesses = append(guesses, scores{s.task.Measure(logits, y), eval.Placements(logits, y)})
-			constants = append(constants, scores{s.task.Measure(zero, y), eval.Placements(zero, y)})
+			guesses = append(guesses,
+				scorecard.Scores{Sums: s.Task.Measure(logits, y), Rows: eval.Placements(logits, y)})
+			constants = append(constants,
+				scorecard.Scores{Sums: s.Task.Measure(zero, y), Rows: eval.Placements(zero, y)})
 		}
 		return s.gain(f.evaluated, guesses, constants)
 	}

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/series"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/simulate/dataset"
 )
 
@@ -142,7 +143,7 @@ func (r *Result) compareHistory(ctx context.Context, c Config, f *fleet) error {
 		r.Failed = append(r.Failed, fmt.Sprintf("%s: %v", one.name, err))
 		return ctx.Err()
 	}
-	r.History.Without = metricsOf(r.task, served...)
+	r.History.Without = scorecard.Combine(r.task, served...)
 	r.History.Gain = r.BestModel.gain(f.evaluated, r.BestModel.servedScores, served)
 	f.addForecast(one.name, r.History.Without)
 	return nil
@@ -160,9 +161,9 @@ func (r *Result) HistoryNote() string {
 		text += fmt.Sprintf(" (95 %% confidence interval %s)", g.Interval())
 	}
 	switch {
-	case g.clearlyAbove():
+	case g.ClearlyAbove():
 		return text + "."
-	case g.clearlyBelow():
+	case g.ClearlyBelow():
 		return text + ", so history makes the model worse; try again with --history none."
 	}
 	return text + ", which is not statistically significant."

@@ -37,15 +37,16 @@ func TestFeaturesAndBaselinesReadOneNodeAtTheHorizon(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := len(f.trainVal()), 12*(41-horizon); got != want {
+		if got, want := len(f.data.TrainRows)+len(f.data.ValidationRows), 12*(41-horizon); got != want {
 			t.Errorf("horizon %d: %d rows train, want %d", horizon, got, want)
 		}
-		for _, r := range f.nodes[1].testRecords {
+		for i, r := range f.nodes[1].testRecords {
+			naive := f.evaluated[1].naive[i]
 			sales := valueOf(c.Schema, r, "sales")
 			known := sales - float64(horizon)
 			if valueOf(c.Schema, r, "item_mean_7") != known-3 ||
-				r.forecasts != [2]float64{known, sales - season} {
-				t.Fatalf("horizon %d: row %v has the forecasts %v", horizon, r.row, r.forecasts)
+				naive.Means[0] != known || naive.Means[2] != known-3 || naive.Seasonal != sales-season {
+				t.Fatalf("horizon %d: row %v has the forecasts %v", horizon, r.row, naive)
 			}
 		}
 	}
@@ -86,15 +87,15 @@ func TestTheResultShowsWhatHistoryGains(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	r := run(t, risingSales(t, 3))
-	if !r.History.Gain.clearlyAbove() || r.Leak != nil || r.Importance[0].Column != "history of item" {
+	if !r.History.Gain.ClearlyAbove() || r.Leak != nil || r.Importance[0].Column != "history of item" {
 		t.Errorf("%s; leak %v; importance %v", r.HistoryNote(), r.Leak, r.Importance)
 	}
-	if r.History.Without.primary() > 200 { // items differ by 1,000
+	if r.History.Without.Primary() > 200 { // items differ by 1,000
 		t.Errorf("the model without history does not know the item: %s", r.HistoryNote())
 	}
 	// The last known value is 3 too low, and the test rows average 50 + 2500 + 44.5.
 	if f := r.Series.Forecasts[2]; f.Name != "moving average" || math.Abs(*f.WAPE-3/2594.5) > 2e-5 ||
-		r.Baseline.primary() != f.Metrics.primary() {
+		r.Baseline.Primary() != f.Metrics.Primary() {
 		t.Errorf("%s has WAPE %v; the baseline has RMSE %v", f.Name, *f.WAPE, r.Baseline)
 	}
 	var out strings.Builder
@@ -110,7 +111,7 @@ func TestTheResultShowsWhatHistoryGains(t *testing.T) {
 			t.Errorf("the report and the JSON lack %s", want)
 		}
 	}
-	r.History.Gain = &Gain{-2, new(-3.), new(-1.)}
+	r.History.Gain = &Gain{Value: -2, Low: new(-3.), High: new(-1.)}
 	if !strings.Contains(r.HistoryNote(), "--history none") {
 		t.Error(r.HistoryNote())
 	}
@@ -132,7 +133,7 @@ func TestTreesFollowATrend(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Best != "trees" || !(r.BestModel.Federated.primary() < r.Baseline.primary()/2) {
+	if r.Best != "trees" || !(r.BestModel.Federated.Primary() < r.Baseline.Primary()/2) {
 		t.Errorf("%s have RMSE %v, and the baseline %v", r.Best, r.BestModel.Federated, r.Baseline)
 	}
 }

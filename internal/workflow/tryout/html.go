@@ -43,7 +43,7 @@ func (r *Result) WriteHTML(w io.Writer) error {
 // without a confidence interval come last.
 func (r *Result) gainsChart() plot.Intervals {
 	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over the best local model"}
-	add := func(name string, g *Gain) { c.Rows = append(c.Rows, g.chartRow(names.Display(name))) }
+	add := func(name string, g *Gain) { c.Rows = append(c.Rows, chartRow(g, names.Display(name))) }
 	if r.Release != nil {
 		c.Title = "gain in " + r.metricTitle()
 		if r.Gain != nil && r.Slices == nil {
@@ -71,7 +71,7 @@ func (r *Result) gainsChart() plot.Intervals {
 	return c
 }
 
-func (g *Gain) chartRow(name string) plot.Interval {
+func chartRow(g *Gain, name string) plot.Interval {
 	row := plot.Interval{Name: name, Value: g.Value, Low: math.NaN(), High: math.NaN(),
 		Text: g.String()}
 	if g.Low != nil {
@@ -85,7 +85,7 @@ func (r *Result) slicesChart() plot.Intervals {
 	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over local models and baselines"}
 	for _, s := range r.Slices {
 		if s.Gain != nil {
-			c.Rows = append(c.Rows, s.Gain.chartRow(strings.ReplaceAll(s.Name, "_", " ")))
+			c.Rows = append(c.Rows, chartRow(s.Gain, strings.ReplaceAll(s.Name, "_", " ")))
 		}
 	}
 	return c

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 )
 
@@ -40,15 +41,16 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 		samples[i] = rows[:min(len(rows), 2+int(share*float64(len(rows))))]
 	}
 	shuffled := func(from, to int) Metrics {
-		var perNode []scores
+		var perNode []scorecard.Scores
 		for i, rows := range samples {
-			perNode = append(perNode, m.score(rotated(rows, from, to), nil, m.predictors[i]))
+			batch := scorecard.Batch{Rows: rotated(rows, from, to)}
+			perNode = append(perNode, m.Score(batch, m.predictors[i]))
 		}
-		return metricsOf(m.task, perNode...)
+		return scorecard.Combine(m.Task, perNode...)
 	}
 	whole := shuffled(0, 0)
 	for _, c := range columns {
-		if loss := whole.advantage(shuffled(c.from, c.to)); loss > 0 {
+		if loss := whole.Advantage(shuffled(c.from, c.to)); loss > 0 {
 			all = append(all, Importance{c.name, loss})
 		}
 	}
@@ -118,7 +120,7 @@ func (r *Result) ImportanceNote() string {
 	text := fmt.Sprintf("%s (degradation in %s when shuffled)", strings.Join(each, ", "),
 		r.metricTitle())
 	if r.Series == nil && r.Leak == nil && r.Outcome != tooFewRows &&
-		!r.GainOverBaseline.clearlyAbove() {
+		!r.GainOverBaseline.ClearlyAbove() {
 		text += "; possibly none matters, because the model does not clearly beat the baseline"
 	}
 	return text

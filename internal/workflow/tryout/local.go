@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"choir.example/internal/eval"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/model/task"
 )
 
 // localModels holds one model per node that the node could use without a federation.
 type localModels struct {
-	names   []string // name of each node's model
-	perNode []scores // scores on each node's test rows
+	names   []string           // name of each node's model
+	perNode []scorecard.Scores // scores on each node's test rows
 }
 
 // minSwitchZScore is the margin, in standard errors, that a node needs in order to choose its own
@@ -32,15 +33,15 @@ const baselineName = "trivial answer"
 //   - All nodes use the baseline.
 //
 // The test rows are thus never used to select a model for an individual node.
-func (r *Result) bestLocal(trivial []scores) localModels {
+func (r *Result) bestLocal(trivial []scorecard.Scores) localModels {
 	best := r.selectLocal()
-	consider := func(name string, perNode []scores) {
-		if metricsOf(r.task, perNode...).advantage(metricsOf(r.task, best.perNode...)) > 0 {
+	consider := func(name string, perNode []scorecard.Scores) {
+		if scorecard.Combine(r.task, perNode...).Advantage(scorecard.Combine(r.task, best.perNode...)) > 0 {
 			best = localModels{slices.Repeat([]string{name}, len(perNode)), perNode}
 		}
 	}
 	for _, m := range r.Models {
-		var perNode []scores
+		var perNode []scorecard.Scores
 		for _, own := range m.local {
 			perNode = append(perNode, own.test)
 		}
@@ -55,12 +56,12 @@ func (r *Result) selectLocal() (chosen localModels) {
 	var typical *Model
 	var best Metrics
 	for _, m := range r.Models {
-		var perNode []scores
+		var perNode []scorecard.Scores
 		for _, own := range m.local {
 			perNode = append(perNode, own.validation)
 		}
-		f := metricsOf(r.task, perNode...)
-		if typical == nil || task.Better(r.task, f.values, best.values) {
+		f := scorecard.Combine(r.task, perNode...)
+		if typical == nil || task.Better(r.task, f.Values, best.Values) {
 			typical, best = m, f
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/testutil/tier"
 	"choir.example/internal/workflow/tryout/leakage"
 	"choir.example/model"
@@ -94,10 +95,10 @@ func reportedAndReal(t *testing.T, seed uint64, weight float64) (test, validatio
 		if err != nil {
 			t.Fatal(err)
 		}
-		sums.Add(m.score(rows, nil, predict).sums)
+		sums.Add(m.Score(scorecard.Batch{Rows: rows}, predict).Sums)
 	}
-	later = float64(task.Values(m.task, &sums)[0]) / 1e6
-	return m.Federated.primary(), releaseMetric(t, c, m.candidate), later
+	later = float64(task.Values(m.Task, &sums)[0]) / 1e6
+	return m.Federated.Primary(), releaseMetric(t, c, m.candidate), later
 }
 
 // releaseMetric trains the chosen job, and returns the validation metric of its release. Real nodes

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -21,7 +22,7 @@ func TestAModelThatFindsRareClassesBeatsTheBaseline(t *testing.T) {
 		}
 		return "paid"
 	}))
-	if r.Metric != crossEntropy || !r.GainOverBaseline.clearlyAbove() || r.Outcome == baselineWins ||
+	if r.Metric != scorecard.CrossEntropy || !r.GainOverBaseline.ClearlyAbove() || r.Outcome == baselineWins ||
 		r.Leak != nil || !strings.HasPrefix(r.ImportanceNote(), "amount ") ||
 		!strings.Contains(r.RareClassNote(), "Accuracy is 0.") {
 		t.Error(r.Verdict(), r.Leak, r.ImportanceNote(), r.RareClassNote())

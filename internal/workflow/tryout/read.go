@@ -24,7 +24,6 @@ type record struct {
 	group   int32   // see markGroups
 	start   float64 // the earliest time in the row's group, or NaN
 
-	forecasts [2]float64 // the baselines' forecasts for a row of a time series, or NaN
 }
 
 // unixSeconds converts the value of a time column, which may be missing or a date like 20260301.

@@ -11,12 +11,11 @@ import (
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/nodesample"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
-	"choir.example/internal/predict/personal"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/usererr"
 	"choir.example/model"
-	"choir.example/model/task"
 	"choir.example/simulate/dataset"
 )
 
@@ -121,8 +120,8 @@ func (c Config) fleetOf(s *nodesample.Sample) *fleet {
 	f.evaluated = f.nodes
 	markGroups(c.Schema, all)
 	if series := c.findSeries(all); series != nil && !s.Reserved {
-		series.forecast(c.Schema, all, n.trainVal)
 		f.series = series
+		f.forecast(c.Schema, all)
 	}
 	return f
 }
@@ -131,26 +130,23 @@ func (c Config) fleetOf(s *nodesample.Sample) *fleet {
 func (r *Result) scoreServed(
 	ctx context.Context, f *fleet, m *model.Model, s *nodesample.Sample,
 ) error {
-	labelTask, err := task.OfModel(m)
+	d, n, p, own := *f.data, &f.nodes[0], m.Predictor(), s.Personal
+	d.Schema, d.Statistics = m.Schema, m.Statistics
+	by, err := newScorer(m, &d)
+	if err == nil && s.Personalised && own == nil {
+		r.Release.retrained = true
+		own, err = scorecard.Personalise(ctx, m, p, d.TrainRows, d.ValidationRows)
+	}
 	if err != nil {
 		return err
 	}
-	d, n, p, own := *f.data, &f.nodes[0], m.Predictor(), s.Personal
-	d.Schema, d.Statistics, r.task = m.Schema, m.Statistics, comparisonTask(labelTask, f.data)
-	if s.Personalised && own == nil {
-		r.Release.retrained = true
-		if own, err = personal.Adapt(ctx, m, p, d.TrainRows, d.ValidationRows); err != nil {
-			return err
-		}
-	}
-	served := modelPredictor(p, nil)
-	b := &Model{Name: r.Best, scorer: scorer{r.task, &d, m.Network.Outputs()}, Nodes: make([]Node, 1)}
-	b.sharedScores = []scores{b.test(n, served)}
-	if own != nil {
-		b.personalised, served = true, modelPredictor(p, own.Adjust)
-	}
-	b.predictors, b.servedScores = []rowPredictor{served}, []scores{b.test(n, served)}
-	b.Federated, b.Shared = metricsOf(r.task, b.servedScores...), metricsOf(r.task, b.sharedScores...)
+	r.task = by.Task
+	served := scorecard.Served(p, own)
+	b := &Model{Name: r.Best, scorer: by, Nodes: make([]Node, 1), personalised: own != nil,
+		predictors:   []scorecard.Predictor{served},
+		servedScores: []scorecard.Scores{by.test(n, served)},
+		sharedScores: []scorecard.Scores{by.test(n, scorecard.Shared(p))}}
+	b.Federated, b.Shared = scorecard.Combine(r.task, b.servedScores...), scorecard.Combine(r.task, b.sharedScores...)
 	r.BestModel = b
 	return nil
 }
@@ -193,6 +189,6 @@ func (r *Result) addLocal(ctx context.Context, c Config, f *fleet, one candidate
 		return model.ErrDiverged
 	}
 	r.Models = append(r.Models, &Model{Name: one.name, local: t.local})
-	r.Release.Local = append(r.Release.Local, LocalModel{one.name, metricsOf(r.task, t.local[0].test)})
+	r.Release.Local = append(r.Release.Local, LocalModel{one.name, scorecard.Combine(r.task, t.local[0].test)})
 	return nil
 }

@@ -132,7 +132,7 @@ func TestComparisonAndTestRowsInfluenceNoModel(t *testing.T) {
 		t.Error("the release or the choice of the local model differs")
 	}
 	for i, row := range r.ReleaseTable()[1:] {
-		sum := row[1].(Metrics).primary() + flipped.ReleaseTable()[1+i][1].(Metrics).primary()
+		sum := row[1].(Metrics).Primary() + flipped.ReleaseTable()[1+i][1].(Metrics).Primary()
 		if !(math.Abs(sum-1) < 1e-5) {
 			t.Errorf("%s: the AUCs add up to %v", row[0], sum)
 		}

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/series"
+	"choir.example/internal/eval/scorecard"
 )
 
 // Series describes rows that form numeric time series, such as the daily sales of each item.
@@ -21,16 +23,15 @@ type Series struct {
 	// Forecasts compares the models that nodes would serve with the baselines.
 	Forecasts []Forecast `json:"forecasts"`
 
-	step      time.Duration
-	baselines []string // the names of record.forecasts that the rows allow
-	best      string   // the name of the better baseline
+	step time.Duration
+	best scorecard.Baseline
 }
 
 // findSeries detects time series in records with a numeric label, and sets each record's series
 // number. It returns nil if the records are not time series.
 func (c Config) findSeries(records []*record) *Series {
 	if c.Schema.LabelColumn().Kind != schemas.Numeric || areOrderLines(c.Schema, records) {
-		return nil
+		return declaredSeries(c.Schema, records)
 	}
 	times := make([]float64, len(records))
 	for i, r := range records {
@@ -39,12 +40,32 @@ func (c Config) findSeries(records []*record) *Series {
 	nodes := series.DenseIDs(len(records), func(i int) string { return records[i].nodeKey })
 	set := series.Find(nodes, times, c.keyColumns(records))
 	if set == nil {
-		return nil
+		return declaredSeries(c.Schema, records)
 	}
 	for i, r := range records {
 		r.series = 1 + int(set.IDs[i])
 	}
 	return &Series{Columns: set.Columns, step: set.Step}
+}
+
+// declaredSeries is findSeries for irregular rows. Only a schema can declare them to be series.
+func declaredSeries(s *schemas.Schema, records []*record) *Series {
+	if !scorecard.IsSeries(s) {
+		return nil
+	}
+	columns := schemas.EntityColumns(s, history.SeriesEntity(s))
+	ids := series.DenseIDs(len(records), func(i int) string {
+		id := fmt.Sprintln(records[i].nodeKey)
+		for _, name := range columns {
+			at, _ := s.Place(name)
+			id += fmt.Sprintln(records[i].row[at])
+		}
+		return id
+	})
+	for i, r := range records {
+		r.series = 1 + int(ids[i])
+	}
+	return &Series{Columns: append([]string{}, columns...)}
 }
 
 // areOrderLines reports whether the records form groups, most of which lie at a single time.

@@ -7,6 +7,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/series"
 	"choir.example/internal/eval"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/model/task"
 	"choir.example/simulate/dataset"
 )
@@ -62,7 +63,7 @@ func (r *Result) compareBaskets(t *basketTrial) {
 			score: r.Slices[0].score}}
 	}
 	for _, s := range r.Slices {
-		s.compare(t, 1-(1-confidence)/float64(len(r.Slices)))
+		s.compare(t, 1-(1-scorecard.Confidence)/float64(len(r.Slices)))
 	}
 	whole, alone := r.Slices[0], slices.Concat(t.alone...)
 	m := &Model{Name: t.name, Rounds: basket.Rounds, ReleasedRound: basket.Rounds, Job: t.job,
@@ -80,7 +81,7 @@ func (r *Result) compareBaskets(t *basketTrial) {
 			continue
 		}
 		best := whole.bestLocal(t.alone[i])
-		gain := whole.gain(t.served[i], best, confidence)
+		gain := whole.gain(t.served[i], best, scorecard.Confidence)
 		m.Nodes = append(m.Nodes, Node{Name: n.name, Rows: t.countRows(n.trainVal),
 			TestRows: t.countRows(n.testRecords), Federated: basketMetrics(t.served[i]),
 			Local: basketMetrics(t.alone[i]), BestLocal: basketMetrics(best),
@@ -94,7 +95,8 @@ func (r *Result) compareBaskets(t *basketTrial) {
 }
 
 func basketMetrics(perNode ...[]basket.Outcome) Metrics {
-	return metricsOf(task.ByKind(basket.Kind), scores{sums: basket.Sum(slices.Concat(perNode...))})
+	return scorecard.Combine(task.ByKind(basket.Kind),
+		scorecard.Scores{Sums: basket.Sum(slices.Concat(perNode...))})
 }
 
 // compare takes the baselines from the local outcomes, so that they owe nothing to the federation.
@@ -108,17 +110,17 @@ func (s *Slice) compare(t *basketTrial, level float64) {
 	if s.Name != newItems && s.Name != receiptRest {
 		s.BuyAgain = s.ndcg(ownItems(alone))
 	}
-	if s.BuyAgain.primary() > s.Popularity.primary() {
+	if s.BuyAgain.Primary() > s.Popularity.Primary() {
 		s.Baseline, s.baseline = buyAgain, ownItems
 	}
 	baseline := s.baseline(alone)
 	s.rival, s.bestLocal = localTraining, slices.Clone
-	if s.ndcg(baseline).primary() > s.Local.primary() {
+	if s.ndcg(baseline).Primary() > s.Local.Primary() {
 		s.rival, s.bestLocal = s.Baseline, s.baseline
 	}
 	s.Gain = s.gain(served, s.bestLocal(alone), level)
 	s.GainOverBaseline, s.GainOverLocal = s.gain(served, baseline, level), s.gain(served, alone, level)
-	s.useful = s.beatsBaseline() || s.gain(alone, baseline, level).clearlyAbove()
+	s.useful = s.beatsBaseline() || s.gain(alone, baseline, level).ClearlyAbove()
 }
 
 func servingPopular(outcomes []basket.Outcome) []basket.Outcome {
@@ -143,7 +145,7 @@ func (s *Slice) of(outcomes []basket.Outcome) (some []basket.Outcome) {
 
 func (s *Slice) ndcg(outcomes []basket.Outcome) Metrics {
 	f := basketMetrics(s.of(outcomes))
-	f.values = f.values[:min(len(f.values), 1)]
+	f.Values = f.Values[:min(len(f.Values), 1)]
 	return f
 }
 
@@ -159,11 +161,11 @@ func (s *Slice) gain(with, without []basket.Outcome, level float64) *Gain {
 		a = append(a, eval.RowScore{Value: own[i].Served, Weight: 1})
 		b = append(b, eval.RowScore{Value: others[i].Served, Weight: 1})
 	}
-	g := &Gain{Value: basketMetrics(own).advantage(basketMetrics(others))}
+	g := &Gain{Value: basketMetrics(own).Advantage(basketMetrics(others))}
 	customers := series.DenseIDs(len(own), func(i int) float64 { return own[i].Customer })
-	interval := eval.ClusteredInterval{Confidence: level, MinClusters: minGroups}
-	if margin, ok := interval.Margin(a, b, customers); ok && slices.Max(customers)+1 >= minGroups {
-		g.setMargin(margin)
+	interval := eval.ClusteredInterval{Confidence: level, MinClusters: scorecard.MinGroups}
+	if margin, ok := interval.Margin(a, b, customers); ok && slices.Max(customers)+1 >= scorecard.MinGroups {
+		g.SetMargin(margin)
 	}
 	return g
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/eval/scorecard"
 )
 
 // outcomes returns one basket per customer, with the given mean scores. Buy-again scores 0.3 and
@@ -50,7 +51,7 @@ func TestBasketVerdicts(t *testing.T) {
 func TestRepeatedBasketsDoNotNarrowTheInterval(t *testing.T) {
 	interval := func(times int) string {
 		return basketSlices()[0].gain(slices.Repeat(outcomes(10, .35, 0, .2), times),
-			slices.Repeat(outcomes(10, .3, 0, 0), times), confidence).Interval()
+			slices.Repeat(outcomes(10, .3, 0, 0), times), scorecard.Confidence).Interval()
 	}
 	// The margin is t(9) · 0.2/√9 = 0.151.
 	if got := interval(50); got != interval(1) || got != "-0.101 to +0.201" {

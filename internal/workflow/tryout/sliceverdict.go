@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/eval/scorecard"
 )
 
-func (s *Slice) beatsBaseline() bool { return s.GainOverBaseline.clearlyAbove() }
-func (s *Slice) wins() bool          { return s.GainOverLocal.clearlyAbove() && s.beatsBaseline() }
+func (s *Slice) beatsBaseline() bool { return s.GainOverBaseline.ClearlyAbove() }
+func (s *Slice) wins() bool          { return s.GainOverLocal.ClearlyAbove() && s.beatsBaseline() }
 
 // slicesThat names the slices that satisfy a condition, as in "for whole baskets", or returns "".
 func (r *Result) slicesThat(is func(*Slice) bool) string {
@@ -29,7 +30,7 @@ func (r *Result) slicesThat(is func(*Slice) bool) string {
 func (r *Result) losses() string {
 	var each []string
 	for _, rival := range []string{localTraining, buyAgain, popularity} {
-		where := r.slicesThat(func(s *Slice) bool { return s.rival == rival && s.Gain.clearlyBelow() })
+		where := r.slicesThat(func(s *Slice) bool { return s.rival == rival && s.Gain.ClearlyBelow() })
 		if where != "" {
 			each = append(each, "than "+rival+" "+where)
 		}
@@ -55,14 +56,14 @@ func (r *Result) basketOutcome() Outcome {
 func (r *Result) basketReason() string {
 	if r.Outcome == tooFewRows {
 		return fmt.Sprintf("The test baskets must come from at least %d customers. Try again with more "+
-			"rows.", minGroups)
+			"rows.", scorecard.MinGroups)
 	}
 	var sentences []string
 	for _, s := range r.Slices {
 		text := "there are too few test customers to compare the models"
 		if s.Gain != nil && s.Gain.Low != nil {
-			text = "the federated model is " + s.GainOverBaseline.against(s.Baseline) + ", and " +
-				s.GainOverLocal.against(localTraining)
+			text = "the federated model is " + against(s.GainOverBaseline, s.Baseline) + ", and " +
+				against(s.GainOverLocal, localTraining)
 		}
 		sentences = append(sentences, fmt.Sprintf("For %s, %s.", s.Title, text))
 	}
@@ -70,11 +71,11 @@ func (r *Result) basketReason() string {
 }
 
 // against describes a gain that has a confidence interval.
-func (g *Gain) against(rival string) string {
+func against(g *Gain, rival string) string {
 	relation := "not significantly different from"
-	if g.clearlyAbove() {
+	if g.ClearlyAbove() {
 		relation = "better than"
-	} else if g.clearlyBelow() {
+	} else if g.ClearlyBelow() {
 		relation = "worse than"
 	}
 	return fmt.Sprintf("%s %s (%v; %s)", relation, rival, g, g.Interval())

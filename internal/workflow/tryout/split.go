@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/timezone"
+	"choir.example/internal/data/series"
 	"choir.example/simulate/dataset"
 )
 
@@ -187,29 +187,14 @@ func sortedTimes(records []*record, timeOf func(*record) float64) (times []float
 // calendar interprets times in the time zone of a schema.
 type calendar struct{ zone *time.Location }
 
-func calendarOf(s *schemas.Schema) calendar {
-	zone, err := timezone.Load(cmp.Or(s.Zone(), "UTC"))
-	if err != nil { // This cannot happen for a valid schema, whose time zone is always known.
-		return calendar{time.UTC}
-	}
-	return calendar{zone}
-}
-
-// isDate reports whether t looks like Unix seconds rather than a count of days or steps.
-func isDate(t float64) bool { return math.Abs(t) >= 1e7 && math.Abs(t) < 1e11 }
+func calendarOf(s *schemas.Schema) calendar { return calendar{series.Zone(s.Zone())} }
 
 // startOfDay returns the start of a time's day.
-func (c calendar) startOfDay(t float64) float64 {
-	if !isDate(t) {
-		return t
-	}
-	y, m, d := time.Unix(int64(t), 0).In(c.zone).Date()
-	return float64(time.Date(y, m, d, 0, 0, 0, 0, c.zone).Unix())
-}
+func (c calendar) startOfDay(t float64) float64 { return series.StartOfDay(t, c.zone) }
 
 func (c calendar) format(t float64) string {
 	switch at := time.Unix(int64(t), 0).In(c.zone); {
-	case !isDate(t):
+	case !series.IsDate(t):
 		return strconv.FormatFloat(t, 'f', -1, 64)
 	case t == c.startOfDay(t):
 		return at.Format(time.DateOnly)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 )
 
 // Leak is a warning about possible label leakage, raised when a score is suspiciously good.
@@ -45,13 +46,13 @@ func readsOneText(s *schemas.Schema) bool {
 // detectLeak returns a warning if the best model's score suggests label leakage, and otherwise nil.
 func (r *Result) detectLeak(nodes []node) *Leak {
 	m := r.BestModel
-	var plain []scores
+	var plain []scorecard.Scores
 	for i := range nodes {
-		plain = append(plain, m.test(&nodes[i], m.constant(nodes[i].trainVal)))
+		plain = append(plain, m.test(&nodes[i], m.baselines(&nodes[i])[scorecard.Constant]))
 	}
-	gain, room := m.gain(nodes, m.servedScores, plain), metricsOf(r.task, plain...).primary()
+	gain, room := m.gain(nodes, m.servedScores, plain), scorecard.Combine(r.task, plain...).Primary()
 	// A wide interval is no excuse, because rare classes widen it even for a perfect model.
-	if gain == nil || gain.Value <= 0 || r.Rows.Test < minRows && !gain.clearlyAbove() {
+	if gain == nil || gain.Value <= 0 || r.Rows.Test < minRows && !gain.ClearlyAbove() {
 		return nil
 	}
 	if !r.task.Figures()[0].Lower {
@@ -62,7 +63,7 @@ func (r *Result) detectLeak(nodes []node) *Leak {
 		top = r.Importance[0]
 	}
 	skill, suspect, dependent := gain.Value/room, suspectSkill, dependentSkill
-	if r.Metric == crossEntropy {
+	if r.Metric == scorecard.CrossEntropy {
 		suspect, dependent = suspectEntropySkill, dependentEntropySkill
 	}
 	if skill < suspect && (skill < dependent || top.Loss < dependentShare*gain.Value) {
@@ -71,7 +72,7 @@ func (r *Result) detectLeak(nodes []node) *Leak {
 	// A series' own past often explains most of it. Only a large gain over the baseline is suspect.
 	fromHistory := m.data.Schema.History != nil && strings.HasPrefix(top.Column, historyInput)
 	if fromHistory && r.Series != nil &&
-		m.Federated.primary() >= (1-dependentSkill)*r.Baseline.primary() {
+		m.Federated.Primary() >= (1-dependentSkill)*r.Baseline.Primary() {
 		return nil
 	}
 	text := fmt.Sprintf("%s %v is suspiciously good. ", r.metricTitle(), m.Federated)

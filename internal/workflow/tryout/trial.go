@@ -7,11 +7,11 @@ import (
 	"runtime"
 	"sync"
 
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/task"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
@@ -66,20 +66,20 @@ func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model,
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	labelTask, err := task.OfModel(t.federated.model)
+	s, err := newScorer(t.federated.model, t.data)
 	if err != nil {
 		return nil, err
 	}
 	if err := t.personalise(outer); err != nil {
 		return nil, err
 	}
-	m := t.evaluate(comparisonTask(labelTask, t.data))
+	m := t.evaluate(s)
 	m.candidate, m.Job = one, t.job
 	return m, nil
 }
 
 // servedScores is like runTrial, but trains and tests only the models that nodes would serve.
-func servedScores(ctx context.Context, c Config, f *fleet, one candidate) ([]scores, error) {
+func servedScores(ctx context.Context, c Config, f *fleet, one candidate) ([]scorecard.Scores, error) {
 	t, err := newTrial(c, f, one)
 	if err != nil {
 		return nil, err
@@ -89,18 +89,14 @@ func servedScores(ctx context.Context, c Config, f *fleet, one candidate) ([]sco
 		return nil, err
 	}
 	shared := t.federated.model
-	labelTask, err := task.OfModel(shared)
+	s, err := newScorer(shared, t.data)
 	if err := cmp.Or(err, t.personalise(ctx)); err != nil {
 		return nil, err
 	}
-	s, p := scorer{labelTask, t.data, shared.Network.Outputs()}, shared.Predictor()
-	var perNode []scores
+	p := shared.Predictor()
+	var perNode []scorecard.Scores
 	for i, own := range t.personal {
-		served := modelPredictor(p, nil)
-		if own != nil {
-			served = modelPredictor(p, own.Adjust)
-		}
-		perNode = append(perNode, s.test(&t.nodes[i], served))
+		perNode = append(perNode, s.test(&t.nodes[i], scorecard.Served(p, own)))
 	}
 	return perNode, nil
 }
@@ -142,7 +138,7 @@ func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err erro
 func (t *trial) personalise(ctx context.Context) error {
 	shared := t.federated.model
 	t.personal = make([]*personal.Model, len(t.nodes))
-	if !t.job.Personalises() || !personal.SupportsModel(shared) {
+	if !t.job.Personalises() {
 		return nil
 	}
 	var g errgroup.Group
@@ -150,7 +146,7 @@ func (t *trial) personalise(ctx context.Context) error {
 	p := shared.Predictor()
 	for i, n := range t.nodes {
 		g.Go(func() (err error) {
-			t.personal[i], err = personal.Adapt(ctx, shared, p, pick(t.data.TrainRows, n.train),
+			t.personal[i], err = scorecard.Personalise(ctx, shared, p, pick(t.data.TrainRows, n.train),
 				pick(t.data.ValidationRows, n.validation))
 			return err
 		})

@@ -21,6 +21,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/workflow/tryout/leakage"
@@ -94,6 +95,8 @@ type Result struct {
 	// any personalisation.
 	Gain             *Gain `json:"gain,omitempty"` // improvement over the nodes' best local models
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
+	// AgainstBaseline interprets GainOverBaseline, like the verdict of a replay or a release.
+	AgainstBaseline scorecard.Verdict `json:"against_baseline"`
 	// Slices is set only for a schema with baskets. The first slice has all evaluated baskets.
 	Slices []*Slice `json:"slices,omitempty"`
 	// `Hashed` holds the results of the default model when it reads texts as hashed n-grams instead
@@ -151,9 +154,9 @@ type Model struct {
 	// The slices below are indexed by node.
 	//
 	// `predictors` holds each node's personal model, or the federated model if the node has none.
-	predictors   []rowPredictor
-	servedScores []scores // test scores of the model that each node would serve
-	sharedScores []scores // test scores of the federated model without personalisation
+	predictors   []scorecard.Predictor
+	servedScores []scorecard.Scores // test scores of the model that each node would serve
+	sharedScores []scorecard.Scores // test scores of the federated model without personalisation
 	local        []*localResult
 	personalised bool // at least one node has a personal model
 	// The primary metric on the validation rows after each round.
@@ -208,7 +211,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 			failures, r.Failed = append(failures, err), append(r.Failed, err.Error())
 			continue
 		case r.BestModel == nil || m.replaces(r.BestModel):
-			r.BestModel, r.Best, r.task = m, m.Name, m.task
+			r.BestModel, r.Best, r.task = m, m.Name, m.Task
 		}
 		r.Models = append(r.Models, m)
 		f.addForecast(m.Name, m.Federated)
@@ -235,9 +238,9 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 func (m *Model) replaces(best *Model) bool {
 	const allowance = 1.1
 	if schemas.LevelInput(m.data.Schema) > 0 {
-		return m.Validation.primary() <= allowance*best.Validation.primary()
+		return m.Validation.Primary() <= allowance*best.Validation.Primary()
 	}
-	return task.Better(m.task, m.Validation.values, best.Validation.values)
+	return task.Better(m.Task, m.Validation.Values, best.Validation.Values)
 }
 
 func newResult(c Config) *Result {

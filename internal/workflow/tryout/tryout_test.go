@@ -64,22 +64,22 @@ func TestShopsThatDifferAreEvaluatedByTheirPersonalModels(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	r := run(t, parcels(t, 1200, func(kg float64, shop int) float64 { return kg + 5*float64(shop) }))
-	near := func(f Metrics, want float64) bool { return math.Abs(f.primary()-want) < .5 }
+	near := func(f Metrics, want float64) bool { return math.Abs(f.Primary()-want) < .5 }
 	if len(r.Models) != 2 || r.Nodes != 3 || r.Metric != "rmse" || !near(r.Baseline, 2.9) {
 		t.Fatalf("%+v", r)
 	}
 	for _, m := range r.Models {
 		if !near(m.Shared, 4.1) || !near(m.Pooled, 4.1) || !near(m.Local, .2) ||
-			m.Federated.primary() > .3 {
+			m.Federated.Primary() > .3 {
 			t.Errorf("%s: federated %v, shared %v, pooled %v, alone %v", m.Name, m.Federated, m.Shared,
 				m.Pooled, m.Local)
 		}
-		if m.Validation.primary() < r.BestModel.Validation.primary() {
+		if m.Validation.Primary() < r.BestModel.Validation.Primary() {
 			t.Errorf("%s is chosen, but %s is better on the validation rows", r.Best, m.Name)
 		}
 	}
 	r.Split.Newest = true
-	shared := fmt.Sprintf("value: %f,", r.BestModel.Shared.primary())
+	shared := fmt.Sprintf("value: %f,", r.BestModel.Shared.Primary())
 	if key := string(r.BacktestKey()); !strings.Contains(key, shared) {
 		t.Errorf("no %q in %s", shared, key)
 	}

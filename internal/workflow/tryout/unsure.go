@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/model"
 )
 
@@ -45,10 +46,10 @@ func (m *Model) suggestUnsure(nodes []node) *Unsure {
 }
 
 // recordConfidence wraps a predictor so that it appends each row's highest probability to a list.
-func (s scorer) recordConfidence(predict rowPredictor, list *[]float64) rowPredictor {
-	return func(at int, rows []schemas.Row, x, outputs []float32) {
-		predict(at, rows, x, outputs)
-		probabilities := s.task.Answer(model.Thresholds{}, outputs)[1]
+func (s scorer) recordConfidence(predict scorecard.Predictor, list *[]float64) scorecard.Predictor {
+	return func(b scorecard.Batch, x, outputs []float32) {
+		predict(b, x, outputs)
+		probabilities := s.Task.Answer(model.Thresholds{}, outputs)[1]
 		for row := range slices.Chunk(probabilities.Numbers, probabilities.Width) {
 			*list = append(*list, slices.Max(row))
 		}

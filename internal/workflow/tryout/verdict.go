@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 )
 
@@ -33,28 +34,28 @@ func (r *Result) compare(f *fleet) {
 }
 
 // conclude sets the gains over the given local models and baseline scores, and the outcome.
-func (r *Result) conclude(f *fleet, alone localModels, trivial []scores) {
+func (r *Result) conclude(f *fleet, alone localModels, trivial []scorecard.Scores) {
 	best, nodes := r.BestModel, f.evaluated
 	r.Metric = r.task.Figures()[0].Key
-	r.Baseline, r.BestLocal = metricsOf(r.task, trivial...), metricsOf(r.task, alone.perNode...)
-	beatsTrivial := func(perNode []scores) bool {
-		return best.gain(nodes, perNode, trivial).clearlyAbove()
+	r.Baseline, r.BestLocal = scorecard.Combine(r.task, trivial...), scorecard.Combine(r.task, alone.perNode...)
+	beatsTrivial := func(perNode []scorecard.Scores) bool {
+		return best.gain(nodes, perNode, trivial).ClearlyAbove()
 	}
 	useful := beatsTrivial(alone.perNode)
 	for _, m := range r.Models {
 		useful = useful || beatsTrivial(m.servedScores)
 		for i := range m.Nodes {
 			n := &m.Nodes[i]
-			n.BestLocal, n.BestLocalModel = metricsOf(r.task, alone.perNode[i]), alone.names[i]
+			n.BestLocal, n.BestLocalModel = scorecard.Combine(r.task, alone.perNode[i]), alone.names[i]
 			n.Gain = best.gain(nodes[i:i+1], m.servedScores[i:i+1], alone.perNode[i:i+1])
 			n.Improves = n.Gain != nil && n.Gain.Value > 0
 		}
 	}
 	r.Gain = best.gain(nodes, best.servedScores, alone.perNode)
 	r.GainOverBaseline = best.gain(nodes, best.servedScores, trivial)
-	r.Outcome = r.outcome(useful)
+	r.Outcome, r.AgainstBaseline = r.outcome(useful), r.GainOverBaseline.Verdict()
 	r.lacksNodeColumn = r.Release == nil && !hasNodeColumn(f) &&
-		best.gain(nodes, best.servedScores, best.sharedScores).clearlyAbove()
+		best.gain(nodes, best.servedScores, best.sharedScores).ClearlyAbove()
 	r.Importance = best.importance(nodes, r.Seed)
 	r.Leak = r.detectLeak(nodes)
 }
@@ -88,9 +89,9 @@ func (r *Result) outcome(useful bool) Outcome {
 		return tooFewRows
 	case !useful:
 		return baselineWins
-	case r.Gain.clearlyBelow():
+	case r.Gain.ClearlyBelow():
 		return federationWorse
-	case !r.Gain.clearlyAbove() || !r.GainOverBaseline.clearlyAbove():
+	case !r.Gain.ClearlyAbove() || !r.GainOverBaseline.ClearlyAbove():
 		return inconclusive
 	case evaluated > 0 && 2*improved <= evaluated:
 		return betterForSome
@@ -119,9 +120,9 @@ func (r *Result) Headline() string {
 		}
 		return "There are too few test rows to compare the models"
 	case baselineWins:
-		ahead := func(m *Model) bool { return m.Federated.advantage(r.Baseline) > 0 }
+		ahead := func(m *Model) bool { return m.Federated.Advantage(r.Baseline) > 0 }
 		if r.Slices != nil || slices.ContainsFunc(r.Models, ahead) ||
-			r.BestLocal.advantage(r.Baseline) > 0 {
+			r.BestLocal.Advantage(r.Baseline) > 0 {
 			return "No model is significantly better than the baseline"
 		}
 		return "No model is better than the baseline"
@@ -150,7 +151,7 @@ func (r *Result) Reason() string {
 		return r.basketReason()
 	}
 	against := func(pattern string, other Metrics, g *Gain) string {
-		own, theirs := format.MetricPair(r.BestModel.Federated.primary(), other.primary())
+		own, theirs := format.MetricPair(r.BestModel.Federated.Primary(), other.Primary())
 		together := fmt.Sprintf("%s is %v for the federated model (%s)", r.metricTitle(), own, r.Best)
 		rival := fmt.Sprintf(pattern, theirs)
 		return fmt.Sprintf("%s and %s, a gain of %v (95 %% confidence interval %s).", together, rival, g,
@@ -160,14 +161,14 @@ func (r *Result) Reason() string {
 	switch {
 	case r.Outcome == tooFewRows && schemas.GroupIndex(r.BestModel.data.Schema) >= 0:
 		return fmt.Sprintf("The test rows must have at least %d groups, and the AUC needs that many of "+
-			"each class. Try again with more rows.", minGroups)
+			"each class. Try again with more rows.", scorecard.MinGroups)
 	case r.Outcome == tooFewRows && r.Metric == "auc":
 		return fmt.Sprintf("The AUC needs at least %d test rows of each class, on nodes that have both "+
-			"classes. Try again with more rows.", minGroups)
+			"classes. Try again with more rows.", scorecard.MinGroups)
 	case r.Outcome == tooFewRows:
 		return "Try again with more rows."
 	case r.Outcome == baselineWins && r.Series != nil && r.BestModel.data.Schema.History != nil:
-		return trivial + " Use the " + r.Series.best + " forecast, or add columns that explain the " +
+		return trivial + " Use the baseline, or add columns that explain the " +
 			"changes, such as prices and promotions."
 	case r.Outcome == baselineWins && r.Series != nil:
 		return trivial + " The models do not see earlier values of a series, because the schema has " +
@@ -175,7 +176,7 @@ func (r *Result) Reason() string {
 	case r.Outcome == baselineWins:
 		return trivial + " Either the columns carry too little information about the label, or there " +
 			"are too few rows. The comments in the schema list the columns that were ignored."
-	case r.Outcome == inconclusive && r.Gain.clearlyAbove():
+	case r.Outcome == inconclusive && r.Gain.ClearlyAbove():
 		return trivial
 	}
 	rival, more := "%v for the best local models", "More rows or more shops"

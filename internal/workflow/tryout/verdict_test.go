@@ -83,17 +83,17 @@ func TestAnHonestColumnMattersMostAndAllMetricsAgree(t *testing.T) {
 		t.Errorf("%+v, %+v", r.Leak, r.Importance)
 	}
 	for _, m := range r.Models {
-		if m.Local.advantage(r.BestLocal) > 0 {
+		if m.Local.Advantage(r.BestLocal) > 0 {
 			t.Errorf("%s alone has %v, the best alone %v", m.Name, m.Local, r.BestLocal)
 		}
 		for i, n := range m.Nodes {
 			rival := r.BestModel.Nodes[i].BestLocal
-			if n.Improves != (n.Federated.advantage(rival) > 0) {
+			if n.Improves != (n.Federated.Advantage(rival) > 0) {
 				t.Errorf("%s: %+v against %v", m.Name, n, rival)
 			}
 		}
 	}
-	if r.Gain.Value != r.BestModel.Federated.advantage(r.BestLocal) {
+	if r.Gain.Value != r.BestModel.Federated.Advantage(r.BestLocal) {
 		t.Error(r.Verdict())
 	}
 }

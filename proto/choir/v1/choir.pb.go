@@ -3626,8 +3626,10 @@ type Task struct {
 	// In evaluation rounds with a review, true if the update also has the counts from which the
 	// baseline is computed; see internal/eval/baseline.
 	BaselineCounts bool `protobuf:"varint,86,opt,name=baseline_counts,json=baselineCounts,proto3" json:"baseline_counts,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// In evaluation rounds with a review, true if the update also has the sums for a Scorecard.
+	Scorecards    bool `protobuf:"varint,87,opt,name=scorecards,proto3" json:"scorecards,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Task) Reset() {
@@ -3852,6 +3854,13 @@ func (x *Task) GetTerms() []byte {
 func (x *Task) GetBaselineCounts() bool {
 	if x != nil {
 		return x.BaselineCounts
+	}
+	return false
+}
+
+func (x *Task) GetScorecards() bool {
+	if x != nil {
+		return x.Scorecards
 	}
 	return false
 }
@@ -6291,7 +6300,9 @@ type BaselineMetrics struct {
 	Loss   int64                  `protobuf:"varint,2,opt,name=loss,proto3" json:"loss,omitempty"`     // for a classifier, the mean cross entropy in millionths of a nat
 	Groups int64                  `protobuf:"varint,3,opt,name=groups,proto3" json:"groups,omitempty"` // number of groups of rows; the number of rows if there is no group column
 	// For a classifier, how many of the groups have a row outside the most frequent class.
-	RareGroups    int64 `protobuf:"varint,4,opt,name=rare_groups,json=rareGroups,proto3" json:"rare_groups,omitempty"`
+	RareGroups int64 `protobuf:"varint,4,opt,name=rare_groups,json=rareGroups,proto3" json:"rare_groups,omitempty"`
+	// The comparison within nodes. If it is present, it replaces the pooled metric and loss above.
+	Scorecard     *Scorecard `protobuf:"bytes,5,opt,name=scorecard,proto3" json:"scorecard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6354,6 +6365,116 @@ func (x *BaselineMetrics) GetRareGroups() int64 {
 	return 0
 }
 
+func (x *BaselineMetrics) GetScorecard() *Scorecard {
+	if x != nil {
+		return x.Scorecard
+	}
+	return nil
+}
+
+// Scorecard compares a shared model with the strongest baseline that nodes have, on the same rows
+// and within nodes; see internal/eval/scorecard. Metrics are in millionths.
+type Scorecard struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Metric        string                 `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"` // see Figure.key
+	Model         int64                  `protobuf:"varint,2,opt,name=model,proto3" json:"model,omitempty"`
+	Baseline      int64                  `protobuf:"varint,3,opt,name=baseline,proto3" json:"baseline,omitempty"`
+	Strongest     uint32                 `protobuf:"varint,4,opt,name=strongest,proto3" json:"strongest,omitempty"`                              // which baseline that is; see scorecard.Baseline
+	Verdict       string                 `protobuf:"bytes,5,opt,name=verdict,proto3" json:"verdict,omitempty"`                                   // better, not_better or too_few_rows
+	OffsetRemoved bool                   `protobuf:"varint,6,opt,name=offset_removed,json=offsetRemoved,proto3" json:"offset_removed,omitempty"` // nodes personalise, so each has removed its mean error from `model`
+	// Only for a rare boolean label: the average precision of the model and of the baseline.
+	AveragePrecision  int64 `protobuf:"varint,7,opt,name=average_precision,json=averagePrecision,proto3" json:"average_precision,omitempty"`
+	BaselinePrecision int64 `protobuf:"varint,8,opt,name=baseline_precision,json=baselinePrecision,proto3" json:"baseline_precision,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Scorecard) Reset() {
+	*x = Scorecard{}
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Scorecard) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Scorecard) ProtoMessage() {}
+
+func (x *Scorecard) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Scorecard.ProtoReflect.Descriptor instead.
+func (*Scorecard) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *Scorecard) GetMetric() string {
+	if x != nil {
+		return x.Metric
+	}
+	return ""
+}
+
+func (x *Scorecard) GetModel() int64 {
+	if x != nil {
+		return x.Model
+	}
+	return 0
+}
+
+func (x *Scorecard) GetBaseline() int64 {
+	if x != nil {
+		return x.Baseline
+	}
+	return 0
+}
+
+func (x *Scorecard) GetStrongest() uint32 {
+	if x != nil {
+		return x.Strongest
+	}
+	return 0
+}
+
+func (x *Scorecard) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *Scorecard) GetOffsetRemoved() bool {
+	if x != nil {
+		return x.OffsetRemoved
+	}
+	return false
+}
+
+func (x *Scorecard) GetAveragePrecision() int64 {
+	if x != nil {
+		return x.AveragePrecision
+	}
+	return 0
+}
+
+func (x *Scorecard) GetBaselinePrecision() int64 {
+	if x != nil {
+		return x.BaselinePrecision
+	}
+	return 0
+}
+
 // Standing compares a release with its baseline. It is for information only.
 type Standing struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -6368,13 +6489,15 @@ type Standing struct {
 	// For a basket recommender: the examples and sums of its evaluation on each node's newest
 	// baskets. They include its baselines; see internal/basket.
 	Baskets       *EvaluationSum `protobuf:"bytes,8,opt,name=baskets,proto3" json:"baskets,omitempty"`
+	Scorecard     *Scorecard     `protobuf:"bytes,9,opt,name=scorecard,proto3" json:"scorecard,omitempty"` // the source of `metric` and `baseline`; absent if they are pooled
+	First         bool           `protobuf:"varint,10,opt,name=first,proto3" json:"first,omitempty"`       // true for the first release that has this backtest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6386,7 +6509,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6399,7 +6522,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Standing) GetMetric() *Figure {
@@ -6458,21 +6581,39 @@ func (x *Standing) GetBaskets() *EvaluationSum {
 	return nil
 }
 
+func (x *Standing) GetScorecard() *Scorecard {
+	if x != nil {
+		return x.Scorecard
+	}
+	return nil
+}
+
+func (x *Standing) GetFirst() bool {
+	if x != nil {
+		return x.First
+	}
+	return false
+}
+
 // Backtest is a metric that choir try measured on rows later than those that it trained on.
 type Backtest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Metric        string                 `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`      // see Figure.key
-	Value         int64                  `protobuf:"varint,2,opt,name=value,proto3" json:"value,omitempty"`       // in millionths
-	Baseline      int64                  `protobuf:"varint,3,opt,name=baseline,proto3" json:"baseline,omitempty"` // in millionths
-	Rows          int64                  `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
-	From          string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"` // date of the first row, such as 2026-05-01; may be empty
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Metric   string                 `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`      // see Figure.key
+	Value    int64                  `protobuf:"varint,2,opt,name=value,proto3" json:"value,omitempty"`       // in millionths
+	Baseline int64                  `protobuf:"varint,3,opt,name=baseline,proto3" json:"baseline,omitempty"` // in millionths
+	Rows     int64                  `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
+	From     string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"` // date of the first row, such as 2026-05-01; may be empty
+	// These are as in Scorecard. Without a verdict, `value` may be that of the shared model.
+	Verdict           string `protobuf:"bytes,6,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	AveragePrecision  int64  `protobuf:"varint,7,opt,name=average_precision,json=averagePrecision,proto3" json:"average_precision,omitempty"`
+	BaselinePrecision int64  `protobuf:"varint,8,opt,name=baseline_precision,json=baselinePrecision,proto3" json:"baseline_precision,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Backtest) Reset() {
 	*x = Backtest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6484,7 +6625,7 @@ func (x *Backtest) String() string {
 func (*Backtest) ProtoMessage() {}
 
 func (x *Backtest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6497,7 +6638,7 @@ func (x *Backtest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backtest.ProtoReflect.Descriptor instead.
 func (*Backtest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Backtest) GetMetric() string {
@@ -6535,6 +6676,27 @@ func (x *Backtest) GetFrom() string {
 	return ""
 }
 
+func (x *Backtest) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *Backtest) GetAveragePrecision() int64 {
+	if x != nil {
+		return x.AveragePrecision
+	}
+	return 0
+}
+
+func (x *Backtest) GetBaselinePrecision() int64 {
+	if x != nil {
+		return x.BaselinePrecision
+	}
+	return 0
+}
+
 // Figure is the value of one model quality metric. In a list, the first is the primary metric, on
 // which decisions are based.
 type Figure struct {
@@ -6549,7 +6711,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6561,7 +6723,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6574,7 +6736,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Figure) GetKey() string {
@@ -6619,7 +6781,7 @@ type Measurement struct {
 
 func (x *Measurement) Reset() {
 	*x = Measurement{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6631,7 +6793,7 @@ func (x *Measurement) String() string {
 func (*Measurement) ProtoMessage() {}
 
 func (x *Measurement) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6644,7 +6806,7 @@ func (x *Measurement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
 func (*Measurement) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Measurement) GetTimeMs() int64 {
@@ -6697,7 +6859,7 @@ type TrafficReading struct {
 
 func (x *TrafficReading) Reset() {
 	*x = TrafficReading{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6709,7 +6871,7 @@ func (x *TrafficReading) String() string {
 func (*TrafficReading) ProtoMessage() {}
 
 func (x *TrafficReading) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6722,7 +6884,7 @@ func (x *TrafficReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
 func (*TrafficReading) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *TrafficReading) GetCoordinator() string {
@@ -6772,7 +6934,7 @@ type StepTime struct {
 
 func (x *StepTime) Reset() {
 	*x = StepTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6784,7 +6946,7 @@ func (x *StepTime) String() string {
 func (*StepTime) ProtoMessage() {}
 
 func (x *StepTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6797,7 +6959,7 @@ func (x *StepTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
 func (*StepTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StepTime) GetStep() Step {
@@ -6827,7 +6989,7 @@ type Straggler struct {
 
 func (x *Straggler) Reset() {
 	*x = Straggler{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6839,7 +7001,7 @@ func (x *Straggler) String() string {
 func (*Straggler) ProtoMessage() {}
 
 func (x *Straggler) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6852,7 +7014,7 @@ func (x *Straggler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
 func (*Straggler) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Straggler) GetNode() string {
@@ -6898,7 +7060,7 @@ type RoundTime struct {
 
 func (x *RoundTime) Reset() {
 	*x = RoundTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6910,7 +7072,7 @@ func (x *RoundTime) String() string {
 func (*RoundTime) ProtoMessage() {}
 
 func (x *RoundTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6923,7 +7085,7 @@ func (x *RoundTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
 func (*RoundTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RoundTime) GetOpenedMs() int64 {
@@ -6979,7 +7141,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6991,7 +7153,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7004,7 +7166,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Usage) GetStartedMs() int64 {
@@ -7069,7 +7231,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7081,7 +7243,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7094,7 +7256,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -7145,7 +7307,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7157,7 +7319,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7170,7 +7332,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -7206,7 +7368,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7218,7 +7380,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7231,7 +7393,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -7258,7 +7420,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7270,7 +7432,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7283,7 +7445,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -7317,7 +7479,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7329,7 +7491,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7342,7 +7504,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -7417,7 +7579,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7429,7 +7591,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7442,7 +7604,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -7460,7 +7622,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7472,7 +7634,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7485,7 +7647,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 type ListNodesRequest struct {
@@ -7498,7 +7660,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7510,7 +7672,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7523,7 +7685,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -7550,7 +7712,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7562,7 +7724,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7575,7 +7737,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -7627,7 +7789,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7639,7 +7801,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7652,7 +7814,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -7808,7 +7970,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7820,7 +7982,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7833,7 +7995,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -7876,7 +8038,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7888,7 +8050,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7901,7 +8063,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Uptake) GetModel() string {
@@ -7973,7 +8135,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7985,7 +8147,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7998,7 +8160,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -8040,7 +8202,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8052,7 +8214,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8065,7 +8227,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -8098,7 +8260,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8110,7 +8272,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8123,7 +8285,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -8141,7 +8303,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8153,7 +8315,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8166,7 +8328,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 type RevokePersonRequest struct {
@@ -8180,7 +8342,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8192,7 +8354,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8205,7 +8367,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -8230,7 +8392,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8242,7 +8404,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8255,7 +8417,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 type ListJoinsRequest struct {
@@ -8266,7 +8428,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8278,7 +8440,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8291,7 +8453,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 type ListJoinsReply struct {
@@ -8303,7 +8465,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8315,7 +8477,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8328,7 +8490,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -8351,7 +8513,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8363,7 +8525,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8376,7 +8538,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -8425,7 +8587,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8437,7 +8599,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8450,7 +8612,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -8482,7 +8644,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8494,7 +8656,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8507,7 +8669,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -8519,7 +8681,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8531,7 +8693,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8544,7 +8706,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -8562,7 +8724,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8574,7 +8736,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8587,7 +8749,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 type ListCertificatesRequest struct {
@@ -8598,7 +8760,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8610,7 +8772,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8623,7 +8785,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 type ListCertificatesReply struct {
@@ -8641,7 +8803,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8653,7 +8815,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8666,7 +8828,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -8709,7 +8871,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8721,7 +8883,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8734,7 +8896,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -8769,7 +8931,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8781,7 +8943,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8794,7 +8956,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -8831,7 +8993,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8843,7 +9005,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8856,7 +9018,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -8902,7 +9064,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8914,7 +9076,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8927,7 +9089,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 type RenewCoordinatorRequest struct {
@@ -8939,7 +9101,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8951,7 +9113,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8964,7 +9126,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -8982,7 +9144,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8994,7 +9156,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9007,7 +9169,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 type AdmitOfficerRequest struct {
@@ -9022,7 +9184,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9034,7 +9196,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9047,7 +9209,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -9086,7 +9248,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9098,7 +9260,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9111,7 +9273,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 type ListJobsRequest struct {
@@ -9124,7 +9286,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9136,7 +9298,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9149,7 +9311,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -9176,7 +9338,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9188,7 +9350,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9201,7 +9363,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -9231,7 +9393,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9243,7 +9405,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9256,7 +9418,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -9307,7 +9469,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9319,7 +9481,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9332,7 +9494,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -9365,7 +9527,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9377,7 +9539,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9390,7 +9552,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -9408,7 +9570,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9420,7 +9582,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9433,7 +9595,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 type DeleteReleaseRequest struct {
@@ -9446,7 +9608,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9458,7 +9620,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9471,7 +9633,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -9496,7 +9658,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9508,7 +9670,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9521,7 +9683,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 type PushRequest struct {
@@ -9539,7 +9701,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9551,7 +9713,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9564,7 +9726,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -9650,7 +9812,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9662,7 +9824,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9675,7 +9837,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -9703,7 +9865,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9715,7 +9877,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9728,7 +9890,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -9762,7 +9924,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9774,7 +9936,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9787,7 +9949,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -9814,7 +9976,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9826,7 +9988,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9839,7 +10001,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -9887,7 +10049,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9899,7 +10061,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9912,7 +10074,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -9998,7 +10160,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10010,7 +10172,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10023,7 +10185,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -10064,7 +10226,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10076,7 +10238,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10089,7 +10251,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -10144,7 +10306,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10156,7 +10318,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10169,7 +10331,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *JobChange) GetKey() string {
@@ -10200,7 +10362,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10212,7 +10374,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10225,7 +10387,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -10318,7 +10480,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10330,7 +10492,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10343,7 +10505,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *JobStatus) GetName() string {
@@ -10659,7 +10821,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10671,7 +10833,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10684,7 +10846,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -10745,7 +10907,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10757,7 +10919,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10770,7 +10932,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -10913,7 +11075,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10925,7 +11087,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10938,7 +11100,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -10994,7 +11156,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11006,7 +11168,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11019,7 +11181,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -11096,7 +11258,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11108,7 +11270,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11121,7 +11283,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -11175,7 +11337,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11187,7 +11349,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11200,7 +11362,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -11335,7 +11497,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11347,7 +11509,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11360,7 +11522,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -11441,7 +11603,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11453,7 +11615,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11466,7 +11628,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 type PolicyRequest struct {
@@ -11477,7 +11639,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11489,7 +11651,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11502,7 +11664,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 type Policy struct {
@@ -11526,7 +11688,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11538,7 +11700,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11551,7 +11713,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -11619,7 +11781,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11631,7 +11793,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11644,7 +11806,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -11662,7 +11824,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11674,7 +11836,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11687,7 +11849,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 type ProposeRequest struct {
@@ -11699,7 +11861,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11711,7 +11873,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11724,7 +11886,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -11746,7 +11908,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11758,7 +11920,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11771,7 +11933,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -11821,7 +11983,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11833,7 +11995,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11846,7 +12008,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -11930,7 +12092,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11942,7 +12104,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11955,7 +12117,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -12037,7 +12199,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12049,7 +12211,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12062,7 +12224,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -12216,7 +12378,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12228,7 +12390,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12241,7 +12403,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -12296,7 +12458,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12308,7 +12470,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12321,7 +12483,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Sighting) GetNode() string {
@@ -12461,7 +12623,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12473,7 +12635,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12486,7 +12648,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -12520,7 +12682,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12532,7 +12694,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12545,7 +12707,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -12572,7 +12734,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12584,7 +12746,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12597,7 +12759,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -12622,7 +12784,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12634,7 +12796,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12647,7 +12809,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 type CommittedReply struct {
@@ -12659,7 +12821,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12671,7 +12833,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12684,7 +12846,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -12758,7 +12920,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12770,7 +12932,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12783,7 +12945,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -13510,7 +13672,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13522,7 +13684,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13535,7 +13697,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -13555,7 +13717,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13567,7 +13729,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13580,7 +13742,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -13612,7 +13774,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13624,7 +13786,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13637,7 +13799,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Act) GetName() string {
@@ -13685,7 +13847,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13697,7 +13859,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13710,7 +13872,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -13733,7 +13895,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13745,7 +13907,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13758,7 +13920,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -13807,7 +13969,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13819,7 +13981,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13832,7 +13994,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -13865,7 +14027,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13877,7 +14039,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13890,7 +14052,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -13914,7 +14076,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13926,7 +14088,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13939,7 +14101,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *CreateToken) GetId() string {
@@ -13997,7 +14159,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14009,7 +14171,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14022,7 +14184,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -14071,7 +14233,7 @@ type RenewDevice struct {
 
 func (x *RenewDevice) Reset() {
 	*x = RenewDevice{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14083,7 +14245,7 @@ func (x *RenewDevice) String() string {
 func (*RenewDevice) ProtoMessage() {}
 
 func (x *RenewDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14096,7 +14258,7 @@ func (x *RenewDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDevice.ProtoReflect.Descriptor instead.
 func (*RenewDevice) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RenewDevice) GetName() string {
@@ -14123,7 +14285,7 @@ type ExpireDevices struct {
 
 func (x *ExpireDevices) Reset() {
 	*x = ExpireDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14135,7 +14297,7 @@ func (x *ExpireDevices) String() string {
 func (*ExpireDevices) ProtoMessage() {}
 
 func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14148,7 +14310,7 @@ func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireDevices.ProtoReflect.Descriptor instead.
 func (*ExpireDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *ExpireDevices) GetTimeMs() int64 {
@@ -14180,7 +14342,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14192,7 +14354,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14205,7 +14367,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -14309,7 +14471,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14321,7 +14483,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14334,7 +14496,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *Reads) GetTable() string {
@@ -14392,7 +14554,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14404,7 +14566,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14417,7 +14579,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -14462,6 +14624,7 @@ type OpenRound struct {
 	Sets           bool     `protobuf:"varint,21,opt,name=sets,proto3" json:"sets,omitempty"`
 	Reviewed       []uint32 `protobuf:"varint,80,rep,packed,name=reviewed,proto3" json:"reviewed,omitempty"`                             // see Task.reviewed
 	BaselineCounts bool     `protobuf:"varint,190,opt,name=baseline_counts,json=baselineCounts,proto3" json:"baseline_counts,omitempty"` // see Task.baseline_counts
+	Scorecards     bool     `protobuf:"varint,191,opt,name=scorecards,proto3" json:"scorecards,omitempty"`                               // see Task.scorecards
 	Devices        []string `protobuf:"bytes,220,rep,name=devices,proto3" json:"devices,omitempty"`                                      // in a masked job for devices, the sorted cohort
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -14469,7 +14632,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14481,7 +14644,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14494,7 +14657,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -14602,6 +14765,13 @@ func (x *OpenRound) GetBaselineCounts() bool {
 	return false
 }
 
+func (x *OpenRound) GetScorecards() bool {
+	if x != nil {
+		return x.Scorecards
+	}
+	return false
+}
+
 func (x *OpenRound) GetDevices() []string {
 	if x != nil {
 		return x.Devices
@@ -14622,7 +14792,7 @@ type AdmitDevices struct {
 
 func (x *AdmitDevices) Reset() {
 	*x = AdmitDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14634,7 +14804,7 @@ func (x *AdmitDevices) String() string {
 func (*AdmitDevices) ProtoMessage() {}
 
 func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14647,7 +14817,7 @@ func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitDevices.ProtoReflect.Descriptor instead.
 func (*AdmitDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *AdmitDevices) GetKey() *RoundKey {
@@ -14694,7 +14864,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14706,7 +14876,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14719,7 +14889,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -14776,7 +14946,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14788,7 +14958,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14801,7 +14971,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *Share) GetNode() string {
@@ -14832,7 +15002,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14844,7 +15014,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14857,7 +15027,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -14908,7 +15078,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14920,7 +15090,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14933,7 +15103,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -14978,7 +15148,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14990,7 +15160,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15003,7 +15173,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -15049,7 +15219,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15061,7 +15231,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15074,7 +15244,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -15137,7 +15307,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15149,7 +15319,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15162,7 +15332,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *Accepted) GetNode() string {
@@ -15199,7 +15369,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15211,7 +15381,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15224,7 +15394,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -15268,7 +15438,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15280,7 +15450,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15293,7 +15463,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -15365,7 +15535,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15377,7 +15547,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15390,7 +15560,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -15519,7 +15689,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15531,7 +15701,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15544,7 +15714,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -15600,7 +15770,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15612,7 +15782,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15625,7 +15795,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -15711,7 +15881,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15723,7 +15893,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15736,7 +15906,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -15815,7 +15985,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15827,7 +15997,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15840,7 +16010,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -15887,7 +16057,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15899,7 +16069,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15912,7 +16082,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -15931,7 +16101,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15943,7 +16113,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15956,7 +16126,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -15976,7 +16146,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15988,7 +16158,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16001,7 +16171,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -16027,7 +16197,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16039,7 +16209,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16052,7 +16222,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -16072,7 +16242,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16084,7 +16254,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16097,7 +16267,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -16117,7 +16287,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16129,7 +16299,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16142,7 +16312,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -16174,7 +16344,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16186,7 +16356,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16199,7 +16369,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -16263,7 +16433,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16275,7 +16445,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16288,7 +16458,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -16331,7 +16501,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16343,7 +16513,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16356,7 +16526,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -16385,7 +16555,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16397,7 +16567,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16410,7 +16580,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -16455,7 +16625,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16467,7 +16637,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16480,7 +16650,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -16567,7 +16737,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16579,7 +16749,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16592,7 +16762,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -16642,7 +16812,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16654,7 +16824,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16667,7 +16837,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -16705,7 +16875,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16717,7 +16887,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16730,7 +16900,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *EndJob) GetJob() string {
@@ -16796,7 +16966,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16808,7 +16978,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16821,7 +16991,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -16878,7 +17048,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16890,7 +17060,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16903,7 +17073,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -16938,7 +17108,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16950,7 +17120,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16963,7 +17133,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -16992,7 +17162,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17004,7 +17174,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17017,7 +17187,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -17055,7 +17225,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17067,7 +17237,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17080,7 +17250,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -17123,7 +17293,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17135,7 +17305,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17148,7 +17318,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -17178,7 +17348,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17190,7 +17360,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17203,7 +17373,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -17240,7 +17410,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17252,7 +17422,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17265,7 +17435,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *RollBack) GetModel() string {
@@ -17309,7 +17479,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17321,7 +17491,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17334,7 +17504,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -17376,7 +17546,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17388,7 +17558,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17401,7 +17571,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -17429,7 +17599,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17441,7 +17611,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17454,7 +17624,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -17478,7 +17648,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17490,7 +17660,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17503,7 +17673,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -17534,7 +17704,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17546,7 +17716,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17559,7 +17729,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -17594,7 +17764,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17606,7 +17776,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17619,7 +17789,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -17647,7 +17817,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17659,7 +17829,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17672,7 +17842,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -17697,7 +17867,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17709,7 +17879,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17722,7 +17892,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 type ListOrdersRequest struct {
@@ -17735,7 +17905,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17747,7 +17917,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17760,7 +17930,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -17788,7 +17958,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17800,7 +17970,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17813,7 +17983,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -17849,7 +18019,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17861,7 +18031,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17874,7 +18044,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *MovedNode) GetName() string {
@@ -17912,7 +18082,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17924,7 +18094,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17937,7 +18107,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -17987,7 +18157,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17999,7 +18169,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18012,7 +18182,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -18057,7 +18227,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18069,7 +18239,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18082,7 +18252,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -18126,7 +18296,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18138,7 +18308,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18151,7 +18321,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -18185,7 +18355,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18197,7 +18367,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18210,7 +18380,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -18237,7 +18407,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18249,7 +18419,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18262,7 +18432,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -18288,7 +18458,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18300,7 +18470,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18313,7 +18483,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -18335,7 +18505,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18347,7 +18517,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18360,7 +18530,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -18380,7 +18550,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18392,7 +18562,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18405,7 +18575,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -18431,7 +18601,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18443,7 +18613,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18456,7 +18626,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -18499,7 +18669,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18511,7 +18681,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18524,7 +18694,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -18558,7 +18728,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18570,7 +18740,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18583,7 +18753,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -18650,7 +18820,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18662,7 +18832,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18675,7 +18845,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -18754,7 +18924,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18766,7 +18936,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18779,7 +18949,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -18829,7 +18999,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18841,7 +19011,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18854,7 +19024,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -18891,7 +19061,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18903,7 +19073,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18916,7 +19086,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -18960,7 +19130,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18972,7 +19142,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18985,7 +19155,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -19026,7 +19196,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19038,7 +19208,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19051,7 +19221,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *OddNode) GetNode() string {
@@ -19088,7 +19258,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19100,7 +19270,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19113,7 +19283,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -19176,7 +19346,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19188,7 +19358,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19201,7 +19371,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -19230,7 +19400,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19242,7 +19412,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19255,7 +19425,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -19291,7 +19461,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19303,7 +19473,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19316,7 +19486,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -19358,7 +19528,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19370,7 +19540,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19383,7 +19553,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -19453,15 +19623,17 @@ type ModelCondition struct {
 	Release uint64           `protobuf:"varint,8,opt,name=release,proto3" json:"release,omitempty"`       // the release that was evaluated on the last rows of the latest measurement
 	// For a basket recommender, `rows` counts baskets. These lists then hold the metric of its two
 	// baselines on the same baskets. They are parallel to `values`, and rounded like them.
-	Popularity    []float32 `protobuf:"fixed32,9,rep,packed,name=popularity,proto3" json:"popularity,omitempty"`
-	BuyAgain      []float32 `protobuf:"fixed32,10,rep,packed,name=buy_again,json=buyAgain,proto3" json:"buy_again,omitempty"`
+	Popularity []float32 `protobuf:"fixed32,9,rep,packed,name=popularity,proto3" json:"popularity,omitempty"`
+	BuyAgain   []float32 `protobuf:"fixed32,10,rep,packed,name=buy_again,json=buyAgain,proto3" json:"buy_again,omitempty"`
+	// For other models, the baselines on the rows of the newest measurements, oldest first.
+	Cards         []*LiveCard `protobuf:"bytes,11,rep,name=cards,proto3" json:"cards,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19473,7 +19645,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19486,7 +19658,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -19559,6 +19731,84 @@ func (x *ModelCondition) GetBuyAgain() []float32 {
 	return nil
 }
 
+func (x *ModelCondition) GetCards() []*LiveCard {
+	if x != nil {
+		return x.Cards
+	}
+	return nil
+}
+
+// LiveCard compares the shared model with a node's baselines on the rows of one measurement. Each
+// list has one metric of scorecard.CardFigures: for the model, and then for each baseline. The
+// values are rounded like ModelCondition.values.
+type LiveCard struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Day           uint32                 `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"` // see ModelCondition.days
+	First         []float32              `protobuf:"fixed32,2,rep,packed,name=first,proto3" json:"first,omitempty"`
+	Second        []float32              `protobuf:"fixed32,3,rep,packed,name=second,proto3" json:"second,omitempty"`
+	OffsetRemoved bool                   `protobuf:"varint,4,opt,name=offset_removed,json=offsetRemoved,proto3" json:"offset_removed,omitempty"` // see Scorecard
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LiveCard) Reset() {
+	*x = LiveCard{}
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LiveCard) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LiveCard) ProtoMessage() {}
+
+func (x *LiveCard) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
+func (*LiveCard) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+}
+
+func (x *LiveCard) GetDay() uint32 {
+	if x != nil {
+		return x.Day
+	}
+	return 0
+}
+
+func (x *LiveCard) GetFirst() []float32 {
+	if x != nil {
+		return x.First
+	}
+	return nil
+}
+
+func (x *LiveCard) GetSecond() []float32 {
+	if x != nil {
+		return x.Second
+	}
+	return nil
+}
+
+func (x *LiveCard) GetOffsetRemoved() bool {
+	if x != nil {
+		return x.OffsetRemoved
+	}
+	return false
+}
+
 // DriftedColumn reports data drift in a column: its newest values (at least 50) differ from those
 // that the release was trained on.
 type DriftedColumn struct {
@@ -19575,7 +19825,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19587,7 +19837,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19600,7 +19850,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -19646,7 +19896,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19658,7 +19908,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19671,7 +19921,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 type Overview struct {
@@ -19693,7 +19943,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19705,7 +19955,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19718,7 +19968,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *Overview) GetCluster() string {
@@ -19819,13 +20069,17 @@ type ModelOverview struct {
 	Standing *Standing       `protobuf:"bytes,19,opt,name=standing,proto3" json:"standing,omitempty"` // absent if there is no release yet
 	// For a basket recommender: its baselines on the baskets that `live` covers.
 	LiveBaselines []*Figure `protobuf:"bytes,20,rep,name=live_baselines,json=liveBaselines,proto3" json:"live_baselines,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The comparison with the baselines on later rows. It is absent if no node reports one.
+	LiveScorecard *Scorecard `protobuf:"bytes,21,opt,name=live_scorecard,json=liveScorecard,proto3" json:"live_scorecard,omitempty"`
+	// True if `live` is not live, but a masked job's validation metric from its last run.
+	LiveIsValidation bool `protobuf:"varint,22,opt,name=live_is_validation,json=liveIsValidation,proto3" json:"live_is_validation,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19837,7 +20091,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19850,7 +20104,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -19993,6 +20247,20 @@ func (x *ModelOverview) GetLiveBaselines() []*Figure {
 	return nil
 }
 
+func (x *ModelOverview) GetLiveScorecard() *Scorecard {
+	if x != nil {
+		return x.LiveScorecard
+	}
+	return nil
+}
+
+func (x *ModelOverview) GetLiveIsValidation() bool {
+	if x != nil {
+		return x.LiveIsValidation
+	}
+	return false
+}
+
 type LivePoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Day           uint32                 `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"` // UTC day, counted from 1970
@@ -20005,7 +20273,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20017,7 +20285,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20030,7 +20298,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -20072,7 +20340,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20084,7 +20352,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20097,7 +20365,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -20138,7 +20406,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20150,7 +20418,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20163,7 +20431,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *Concern) GetKind() string {
@@ -20487,7 +20755,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\x9f\a\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xbf\a\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -20525,7 +20793,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\breviewed\x18S \x03(\rR\breviewed\x12%\n" +
 	"\x0eagainst_served\x18T \x01(\bR\ragainstServed\x12\x14\n" +
 	"\x05terms\x18U \x01(\fR\x05terms\x12'\n" +
-	"\x0fbaseline_counts\x18V \x01(\bR\x0ebaselineCounts\"\xc2\x01\n" +
+	"\x0fbaseline_counts\x18V \x01(\bR\x0ebaselineCounts\x12\x1e\n" +
+	"\n" +
+	"scorecards\x18W \x01(\bR\n" +
+	"scorecards\"\xc2\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
@@ -20750,13 +21021,23 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\breported\x18\v \x03(\v2\x10.choir.v1.FigureR\breported\x12$\n" +
 	"\x0emean_ratio_ppm\x18n \x01(\rR\fmeanRatioPpm\x12\"\n" +
 	"\fdistance_ppm\x18\x8c\x01 \x01(\rR\vdistancePpm\x126\n" +
-	"\bbaseline\x18\xbe\x01 \x01(\v2\x19.choir.v1.BaselineMetricsR\bbaseline\"v\n" +
+	"\bbaseline\x18\xbe\x01 \x01(\v2\x19.choir.v1.BaselineMetricsR\bbaseline\"\xa9\x01\n" +
 	"\x0fBaselineMetrics\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\x03R\x06metric\x12\x12\n" +
 	"\x04loss\x18\x02 \x01(\x03R\x04loss\x12\x16\n" +
 	"\x06groups\x18\x03 \x01(\x03R\x06groups\x12\x1f\n" +
 	"\vrare_groups\x18\x04 \x01(\x03R\n" +
-	"rareGroups\"\xc0\x02\n" +
+	"rareGroups\x121\n" +
+	"\tscorecard\x18\x05 \x01(\v2\x13.choir.v1.ScorecardR\tscorecard\"\x90\x02\n" +
+	"\tScorecard\x12\x16\n" +
+	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
+	"\x05model\x18\x02 \x01(\x03R\x05model\x12\x1a\n" +
+	"\bbaseline\x18\x03 \x01(\x03R\bbaseline\x12\x1c\n" +
+	"\tstrongest\x18\x04 \x01(\rR\tstrongest\x12\x18\n" +
+	"\averdict\x18\x05 \x01(\tR\averdict\x12%\n" +
+	"\x0eoffset_removed\x18\x06 \x01(\bR\roffsetRemoved\x12+\n" +
+	"\x11average_precision\x18\a \x01(\x03R\x10averagePrecision\x12-\n" +
+	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\"\x89\x03\n" +
 	"\bStanding\x12(\n" +
 	"\x06metric\x18\x01 \x01(\v2\x10.choir.v1.FigureR\x06metric\x12,\n" +
 	"\bbaseline\x18\x02 \x01(\v2\x10.choir.v1.FigureR\bbaseline\x12!\n" +
@@ -20765,13 +21046,19 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12&\n" +
 	"\x05cause\x18\x06 \x01(\v2\x10.choir.v1.ReasonR\x05cause\x12.\n" +
 	"\bbacktest\x18\a \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x121\n" +
-	"\abaskets\x18\b \x01(\v2\x17.choir.v1.EvaluationSumR\abaskets\"|\n" +
+	"\abaskets\x18\b \x01(\v2\x17.choir.v1.EvaluationSumR\abaskets\x121\n" +
+	"\tscorecard\x18\t \x01(\v2\x13.choir.v1.ScorecardR\tscorecard\x12\x14\n" +
+	"\x05first\x18\n" +
+	" \x01(\bR\x05first\"\xf2\x01\n" +
 	"\bBacktest\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x1a\n" +
 	"\bbaseline\x18\x03 \x01(\x03R\bbaseline\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\x03R\x04rows\x12\x12\n" +
-	"\x04from\x18\x05 \x01(\tR\x04from\"f\n" +
+	"\x04from\x18\x05 \x01(\tR\x04from\x12\x18\n" +
+	"\averdict\x18\x06 \x01(\tR\averdict\x12+\n" +
+	"\x11average_precision\x18\a \x01(\x03R\x10averagePrecision\x12-\n" +
+	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\"f\n" +
 	"\x06Figure\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x1e\n" +
@@ -21434,7 +21721,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
-	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xed\x03\n" +
+	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\x8e\x04\n" +
 	"\tOpenRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -21454,7 +21741,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05adopt\x18\x14 \x01(\v2\x13.choir.v1.FixGroupsR\x05adopt\x12\x12\n" +
 	"\x04sets\x18\x15 \x01(\bR\x04sets\x12\x1a\n" +
 	"\breviewed\x18P \x03(\rR\breviewed\x12(\n" +
-	"\x0fbaseline_counts\x18\xbe\x01 \x01(\bR\x0ebaselineCounts\x12\x19\n" +
+	"\x0fbaseline_counts\x18\xbe\x01 \x01(\bR\x0ebaselineCounts\x12\x1f\n" +
+	"\n" +
+	"scorecards\x18\xbf\x01 \x01(\bR\n" +
+	"scorecards\x12\x19\n" +
 	"\adevices\x18\xdc\x01 \x03(\tR\adevices\"{\n" +
 	"\fAdmitDevices\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
@@ -21836,7 +22126,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"refused_ms\x18\x05 \x01(\x03R\trefusedMs\x12\x18\n" +
 	"\arefusal\x18\x06 \x01(\tR\arefusal\x12#\n" +
-	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xa2\x02\n" +
+	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xcc\x02\n" +
 	"\x0eModelCondition\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x12\n" +
 	"\x04days\x18\x02 \x03(\rR\x04days\x12\x12\n" +
@@ -21850,7 +22140,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"popularity\x18\t \x03(\x02R\n" +
 	"popularity\x12\x1b\n" +
 	"\tbuy_again\x18\n" +
-	" \x03(\x02R\bbuyAgain\"\x81\x01\n" +
+	" \x03(\x02R\bbuyAgain\x12(\n" +
+	"\x05cards\x18\v \x03(\v2\x12.choir.v1.LiveCardR\x05cards\"q\n" +
+	"\bLiveCard\x12\x10\n" +
+	"\x03day\x18\x01 \x01(\rR\x03day\x12\x14\n" +
+	"\x05first\x18\x02 \x03(\x02R\x05first\x12\x16\n" +
+	"\x06second\x18\x03 \x03(\x02R\x06second\x12%\n" +
+	"\x0eoffset_removed\x18\x04 \x01(\bR\roffsetRemoved\"\x81\x01\n" +
 	"\rDriftedColumn\x12\x16\n" +
 	"\x06column\x18\x01 \x01(\tR\x06column\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\bR\brequests\x12\x10\n" +
@@ -21869,7 +22165,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vblind_spots\x18\b \x03(\tR\n" +
 	"blindSpots\x12\x19\n" +
 	"\adevices\x18\xe6\x01 \x01(\rR\adevices\x12&\n" +
-	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\"\xa4\x05\n" +
+	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\"\x8e\x06\n" +
 	"\rModelOverview\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1f\n" +
@@ -21893,7 +22189,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05curve\x18\x10 \x03(\v2\x13.choir.v1.LivePointR\x05curve\x122\n" +
 	"\breleases\x18\x11 \x03(\v2\x16.choir.v1.ReleasePointR\breleases\x12.\n" +
 	"\bstanding\x18\x13 \x01(\v2\x12.choir.v1.StandingR\bstanding\x127\n" +
-	"\x0elive_baselines\x18\x14 \x03(\v2\x10.choir.v1.FigureR\rliveBaselines\"]\n" +
+	"\x0elive_baselines\x18\x14 \x03(\v2\x10.choir.v1.FigureR\rliveBaselines\x12:\n" +
+	"\x0elive_scorecard\x18\x15 \x01(\v2\x13.choir.v1.ScorecardR\rliveScorecard\x12,\n" +
+	"\x12live_is_validation\x18\x16 \x01(\bR\x10liveIsValidation\"]\n" +
 	"\tLivePoint\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value\x12\x12\n" +
@@ -22041,7 +22339,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 261)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 263)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -22119,194 +22417,196 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Variant)(nil),                   // 73: choir.v1.Variant
 	(*EvaluationSum)(nil),             // 74: choir.v1.EvaluationSum
 	(*BaselineMetrics)(nil),           // 75: choir.v1.BaselineMetrics
-	(*Standing)(nil),                  // 76: choir.v1.Standing
-	(*Backtest)(nil),                  // 77: choir.v1.Backtest
-	(*Figure)(nil),                    // 78: choir.v1.Figure
-	(*Measurement)(nil),               // 79: choir.v1.Measurement
-	(*TrafficReading)(nil),            // 80: choir.v1.TrafficReading
-	(*StepTime)(nil),                  // 81: choir.v1.StepTime
-	(*Straggler)(nil),                 // 82: choir.v1.Straggler
-	(*RoundTime)(nil),                 // 83: choir.v1.RoundTime
-	(*Usage)(nil),                     // 84: choir.v1.Usage
-	(*CreateTokenRequest)(nil),        // 85: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 86: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 87: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 88: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 89: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 90: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 91: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 92: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 93: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 94: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 95: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 96: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 97: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 98: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 99: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 100: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 101: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 102: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 103: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 104: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 105: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 106: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 107: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 108: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 109: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 110: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 111: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 112: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 113: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 114: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 115: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 116: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 117: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 118: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 119: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 120: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 121: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 122: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 123: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 124: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 125: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 126: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 127: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 128: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 129: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 130: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 131: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 132: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 133: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 134: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 135: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 136: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 137: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 138: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 139: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 140: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 141: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 142: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 143: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 144: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 145: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 146: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 147: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 148: choir.v1.Policy
-	(*DecideRequest)(nil),             // 149: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 150: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 151: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 152: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 153: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 154: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 155: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 156: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 157: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 158: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 159: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 160: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 161: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 162: choir.v1.CommittedReply
-	(*Command)(nil),                   // 163: choir.v1.Command
-	(*Weights)(nil),                   // 164: choir.v1.Weights
-	(*FileWeights)(nil),               // 165: choir.v1.FileWeights
-	(*Act)(nil),                       // 166: choir.v1.Act
-	(*RestoreCluster)(nil),            // 167: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 168: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 169: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 170: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 171: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 172: choir.v1.Enrol
-	(*RenewDevice)(nil),               // 173: choir.v1.RenewDevice
-	(*ExpireDevices)(nil),             // 174: choir.v1.ExpireDevices
-	(*SubmitJob)(nil),                 // 175: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 176: choir.v1.Reads
-	(*Prices)(nil),                    // 177: choir.v1.Prices
-	(*OpenRound)(nil),                 // 178: choir.v1.OpenRound
-	(*AdmitDevices)(nil),              // 179: choir.v1.AdmitDevices
-	(*FixGroups)(nil),                 // 180: choir.v1.FixGroups
-	(*Share)(nil),                     // 181: choir.v1.Share
-	(*GroupTerms)(nil),                // 182: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 183: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 184: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 185: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 186: choir.v1.Accepted
-	(*CutRound)(nil),                  // 187: choir.v1.CutRound
-	(*Charge)(nil),                    // 188: choir.v1.Charge
-	(*CloseRound)(nil),                // 189: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 190: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 191: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 192: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 193: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 194: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 195: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 196: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 197: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 198: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 199: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 200: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 201: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 202: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 203: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 204: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 205: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 206: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 207: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 208: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 209: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 210: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 211: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 212: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 213: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 214: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 215: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 216: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 217: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 218: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 219: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 220: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 221: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 222: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 223: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 224: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 225: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 226: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 227: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 228: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 229: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 230: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 231: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 232: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 233: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 234: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 235: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 236: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 237: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 238: choir.v1.RunPlan
-	(*Review)(nil),                    // 239: choir.v1.Review
-	(*ModelReview)(nil),               // 240: choir.v1.ModelReview
-	(*Moments)(nil),                   // 241: choir.v1.Moments
-	(*ColumnReview)(nil),              // 242: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 243: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 244: choir.v1.OddNode
-	(*Condition)(nil),                 // 245: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 246: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 247: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 248: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 249: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 250: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 251: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 252: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 253: choir.v1.Overview
-	(*ModelOverview)(nil),             // 254: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 255: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 256: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 257: choir.v1.Concern
-	nil,                               // 258: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 259: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 260: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 261: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 262: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 263: choir.v1.OrderStatus.SkippedEntry
+	(*Scorecard)(nil),                 // 76: choir.v1.Scorecard
+	(*Standing)(nil),                  // 77: choir.v1.Standing
+	(*Backtest)(nil),                  // 78: choir.v1.Backtest
+	(*Figure)(nil),                    // 79: choir.v1.Figure
+	(*Measurement)(nil),               // 80: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 81: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 82: choir.v1.StepTime
+	(*Straggler)(nil),                 // 83: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 84: choir.v1.RoundTime
+	(*Usage)(nil),                     // 85: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 86: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 87: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 88: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 89: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 90: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 91: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 92: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 93: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 94: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 95: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 96: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 97: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 98: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 99: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 100: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 101: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 102: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 103: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 104: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 105: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 106: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 107: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 108: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 109: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 110: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 111: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 112: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 113: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 114: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 115: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 116: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 117: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 118: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 119: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 120: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 121: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 122: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 123: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 124: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 125: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 126: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 127: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 128: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 129: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 130: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 131: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 132: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 133: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 134: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 135: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 136: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 137: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 138: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 139: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 140: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 141: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 142: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 143: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 144: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 145: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 146: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 147: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 148: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 149: choir.v1.Policy
+	(*DecideRequest)(nil),             // 150: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 151: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 152: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 153: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 154: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 155: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 156: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 157: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 158: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 159: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 160: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 161: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 162: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 163: choir.v1.CommittedReply
+	(*Command)(nil),                   // 164: choir.v1.Command
+	(*Weights)(nil),                   // 165: choir.v1.Weights
+	(*FileWeights)(nil),               // 166: choir.v1.FileWeights
+	(*Act)(nil),                       // 167: choir.v1.Act
+	(*RestoreCluster)(nil),            // 168: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 169: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 170: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 171: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 172: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 173: choir.v1.Enrol
+	(*RenewDevice)(nil),               // 174: choir.v1.RenewDevice
+	(*ExpireDevices)(nil),             // 175: choir.v1.ExpireDevices
+	(*SubmitJob)(nil),                 // 176: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 177: choir.v1.Reads
+	(*Prices)(nil),                    // 178: choir.v1.Prices
+	(*OpenRound)(nil),                 // 179: choir.v1.OpenRound
+	(*AdmitDevices)(nil),              // 180: choir.v1.AdmitDevices
+	(*FixGroups)(nil),                 // 181: choir.v1.FixGroups
+	(*Share)(nil),                     // 182: choir.v1.Share
+	(*GroupTerms)(nil),                // 183: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 184: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 185: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 186: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 187: choir.v1.Accepted
+	(*CutRound)(nil),                  // 188: choir.v1.CutRound
+	(*Charge)(nil),                    // 189: choir.v1.Charge
+	(*CloseRound)(nil),                // 190: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 191: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 192: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 193: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 194: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 195: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 196: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 197: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 198: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 199: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 200: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 201: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 202: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 203: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 204: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 205: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 206: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 207: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 208: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 209: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 210: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 211: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 212: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 213: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 214: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 215: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 216: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 217: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 218: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 219: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 220: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 221: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 222: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 223: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 224: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 225: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 226: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 227: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 228: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 229: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 230: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 231: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 232: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 233: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 234: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 235: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 236: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 237: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 238: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 239: choir.v1.RunPlan
+	(*Review)(nil),                    // 240: choir.v1.Review
+	(*ModelReview)(nil),               // 241: choir.v1.ModelReview
+	(*Moments)(nil),                   // 242: choir.v1.Moments
+	(*ColumnReview)(nil),              // 243: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 244: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 245: choir.v1.OddNode
+	(*Condition)(nil),                 // 246: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 247: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 248: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 249: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 250: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 251: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 252: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 253: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 254: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 255: choir.v1.Overview
+	(*ModelOverview)(nil),             // 256: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 257: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 258: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 259: choir.v1.Concern
+	nil,                               // 260: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 261: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 262: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 263: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 264: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 265: choir.v1.OrderStatus.SkippedEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	56,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -22317,9 +22617,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	14,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	14,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	28,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	169, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	170, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	33,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	258, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	260, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	33,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	41,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	33,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -22327,11 +22627,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	35,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	36,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	38,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	245, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	246, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	33,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	37,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	243, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	244, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	39,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	39,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	39,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -22343,8 +22643,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	50,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	48,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	50,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	229, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	246, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	230, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	247, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
 	44,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	47,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	33,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
@@ -22354,8 +22654,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	32,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	31,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	33,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	237, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	237, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	238, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	238, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	33,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 48: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 49: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -22376,343 +22676,347 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	73,  // 64: choir.v1.Release.variants:type_name -> choir.v1.Variant
 	31,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	71,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	97,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	237, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	237, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	76,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
+	98,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	238, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	238, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	77,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
 	72,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	72,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	74,  // 73: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	78,  // 74: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	78,  // 75: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	79,  // 74: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	79,  // 75: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
 	75,  // 76: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
-	78,  // 77: choir.v1.Standing.metric:type_name -> choir.v1.Figure
-	78,  // 78: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
-	39,  // 79: choir.v1.Standing.cause:type_name -> choir.v1.Reason
-	77,  // 80: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
-	74,  // 81: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
-	80,  // 82: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	81,  // 83: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	82,  // 84: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
-	2,   // 85: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	81,  // 86: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	82,  // 87: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	259, // 88: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	89,  // 89: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	260, // 90: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	94,  // 91: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	261, // 92: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	98,  // 93: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	36,  // 94: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	96,  // 95: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	95,  // 96: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	39,  // 97: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	96,  // 98: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	39,  // 99: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	105, // 100: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	112, // 101: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	209, // 102: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	113, // 103: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	209, // 104: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	209, // 105: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	138, // 106: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	133, // 107: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	67,  // 108: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	70,  // 109: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	56,  // 110: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	56,  // 111: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	77,  // 112: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	135, // 113: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	136, // 114: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	140, // 115: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	158, // 116: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	73,  // 117: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	139, // 118: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	238, // 119: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	239, // 120: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	244, // 121: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	56,  // 122: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	56,  // 123: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
-	135, // 124: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	42,  // 125: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	84,  // 126: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	84,  // 127: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	76,  // 128: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	39,  // 129: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	35,  // 130: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 131: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	74,  // 132: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	141, // 133: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	83,  // 134: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 135: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	142, // 136: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	181, // 137: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	145, // 138: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	94,  // 139: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
-	33,  // 140: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	50,  // 141: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	33,  // 142: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 143: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	158, // 144: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	158, // 145: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	157, // 146: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	156, // 147: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	154, // 148: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	248, // 149: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	42,  // 150: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	80,  // 151: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	39,  // 152: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	38,  // 153: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	35,  // 154: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	36,  // 155: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	39,  // 156: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	39,  // 157: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	31,  // 158: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	168, // 159: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	170, // 160: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	171, // 161: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	172, // 162: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	175, // 163: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	178, // 164: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	185, // 165: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	187, // 166: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	188, // 167: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	189, // 168: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	191, // 169: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	192, // 170: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	193, // 171: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	207, // 172: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	194, // 173: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	195, // 174: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	199, // 175: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	200, // 176: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	201, // 177: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	202, // 178: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	204, // 179: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	208, // 180: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	210, // 181: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	212, // 182: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	219, // 183: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	213, // 184: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	214, // 185: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	167, // 186: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	215, // 187: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	216, // 188: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	217, // 189: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	218, // 190: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	20,  // 191: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	203, // 192: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	180, // 193: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	184, // 194: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	220, // 195: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	221, // 196: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	196, // 197: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	17,  // 198: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
-	173, // 199: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
-	174, // 200: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	211, // 201: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	179, // 202: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	164, // 203: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	166, // 204: choir.v1.Command.act:type_name -> choir.v1.Act
-	164, // 205: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	79,  // 206: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	165, // 207: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	169, // 208: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	32,  // 209: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	262, // 210: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	56,  // 211: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	177, // 212: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	236, // 213: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	176, // 214: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	77,  // 215: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	33,  // 216: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 217: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	180, // 218: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	33,  // 219: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	33,  // 220: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	182, // 221: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	181, // 222: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	33,  // 223: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	33,  // 224: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	186, // 225: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	33,  // 226: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	33,  // 227: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	33,  // 228: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	74,  // 229: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	190, // 230: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	183, // 231: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	239, // 232: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	33,  // 233: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	39,  // 234: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	33,  // 235: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	73,  // 236: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	74,  // 237: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	33,  // 238: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	236, // 239: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	238, // 240: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	205, // 241: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	206, // 242: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	39,  // 243: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	209, // 244: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	209, // 245: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	227, // 246: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	226, // 247: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	228, // 248: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	263, // 249: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	24,  // 250: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	232, // 251: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	229, // 252: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	237, // 253: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	237, // 254: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	240, // 255: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	242, // 256: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	241, // 257: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	241, // 258: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	243, // 259: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	249, // 260: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	250, // 261: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	247, // 262: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	251, // 263: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	254, // 264: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	257, // 265: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	78,  // 266: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	78,  // 267: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	255, // 268: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	256, // 269: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	76,  // 270: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	78,  // 271: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	78,  // 272: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	21,  // 273: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	23,  // 274: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	29,  // 275: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	24,  // 276: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	34,  // 277: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	59,  // 278: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	62,  // 279: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	66,  // 280: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	69,  // 281: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	52,  // 282: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	85,  // 283: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	87,  // 284: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	90,  // 285: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	92,  // 286: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	99,  // 287: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	101, // 288: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	103, // 289: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	106, // 290: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	110, // 291: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	114, // 292: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	116, // 293: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	118, // 294: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	108, // 295: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	120, // 296: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	122, // 297: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	131, // 298: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	133, // 299: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	137, // 300: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	137, // 301: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	69,  // 302: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	66,  // 303: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	143, // 304: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	146, // 305: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	124, // 306: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	126, // 307: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	233, // 308: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	130, // 309: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	129, // 310: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	128, // 311: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	67,  // 312: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	147, // 313: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	149, // 314: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	222, // 315: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	224, // 316: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	230, // 317: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 318: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 319: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 320: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 321: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	197, // 322: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 323: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	234, // 324: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	26,  // 325: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	18,  // 326: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	45,  // 327: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	151, // 328: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	67,  // 329: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	66,  // 330: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	153, // 331: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	159, // 332: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	161, // 333: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	54,  // 334: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	252, // 335: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	22,  // 336: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	22,  // 337: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	30,  // 338: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	25,  // 339: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	43,  // 340: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	61,  // 341: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	63,  // 342: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	67,  // 343: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	70,  // 344: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	53,  // 345: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	86,  // 346: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	88,  // 347: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	91,  // 348: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	93,  // 349: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	100, // 350: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	102, // 351: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	104, // 352: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	107, // 353: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	111, // 354: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	115, // 355: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	117, // 356: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	119, // 357: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	109, // 358: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	121, // 359: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	123, // 360: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	132, // 361: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	134, // 362: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	138, // 363: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	138, // 364: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	70,  // 365: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	67,  // 366: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	144, // 367: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	67,  // 368: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	125, // 369: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	127, // 370: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	67,  // 371: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	70,  // 372: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	70,  // 373: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	134, // 374: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 375: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	148, // 376: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	150, // 377: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	223, // 378: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	225, // 379: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	231, // 380: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 381: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 382: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 383: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 384: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	198, // 385: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 386: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	235, // 387: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	27,  // 388: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	19,  // 389: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	46,  // 390: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	152, // 391: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	68,  // 392: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	67,  // 393: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	155, // 394: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	160, // 395: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	162, // 396: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	55,  // 397: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	253, // 398: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	336, // [336:399] is the sub-list for method output_type
-	273, // [273:336] is the sub-list for method input_type
-	273, // [273:273] is the sub-list for extension type_name
-	273, // [273:273] is the sub-list for extension extendee
-	0,   // [0:273] is the sub-list for field type_name
+	76,  // 77: choir.v1.BaselineMetrics.scorecard:type_name -> choir.v1.Scorecard
+	79,  // 78: choir.v1.Standing.metric:type_name -> choir.v1.Figure
+	79,  // 79: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
+	39,  // 80: choir.v1.Standing.cause:type_name -> choir.v1.Reason
+	78,  // 81: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
+	74,  // 82: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
+	76,  // 83: choir.v1.Standing.scorecard:type_name -> choir.v1.Scorecard
+	81,  // 84: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	82,  // 85: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	83,  // 86: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 87: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	82,  // 88: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	83,  // 89: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	261, // 90: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	90,  // 91: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	262, // 92: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	95,  // 93: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	263, // 94: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	99,  // 95: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	36,  // 96: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	97,  // 97: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	96,  // 98: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	39,  // 99: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	97,  // 100: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	39,  // 101: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	106, // 102: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	113, // 103: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	210, // 104: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	114, // 105: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	210, // 106: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	210, // 107: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	139, // 108: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	134, // 109: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	67,  // 110: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	70,  // 111: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	56,  // 112: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	56,  // 113: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	78,  // 114: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	136, // 115: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	137, // 116: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	141, // 117: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	159, // 118: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	73,  // 119: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	140, // 120: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	239, // 121: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	240, // 122: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	245, // 123: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	56,  // 124: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	56,  // 125: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	136, // 126: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	42,  // 127: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	85,  // 128: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	85,  // 129: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	77,  // 130: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	39,  // 131: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	35,  // 132: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 133: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	74,  // 134: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	142, // 135: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	84,  // 136: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 137: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	143, // 138: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	182, // 139: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	146, // 140: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	95,  // 141: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
+	33,  // 142: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	50,  // 143: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	33,  // 144: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 145: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	159, // 146: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	159, // 147: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	158, // 148: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	157, // 149: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	155, // 150: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	249, // 151: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	42,  // 152: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	81,  // 153: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	39,  // 154: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	38,  // 155: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	35,  // 156: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	36,  // 157: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	39,  // 158: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	39,  // 159: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	31,  // 160: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	169, // 161: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	171, // 162: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	172, // 163: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	173, // 164: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	176, // 165: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	179, // 166: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	186, // 167: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	188, // 168: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	189, // 169: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	190, // 170: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	192, // 171: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	193, // 172: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	194, // 173: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	208, // 174: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	195, // 175: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	196, // 176: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	200, // 177: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	201, // 178: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	202, // 179: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	203, // 180: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	205, // 181: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	209, // 182: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	211, // 183: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	213, // 184: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	220, // 185: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	214, // 186: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	215, // 187: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	168, // 188: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	216, // 189: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	217, // 190: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	218, // 191: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	219, // 192: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	20,  // 193: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	204, // 194: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	181, // 195: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	185, // 196: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	221, // 197: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	222, // 198: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	197, // 199: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	17,  // 200: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
+	174, // 201: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	175, // 202: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	212, // 203: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	180, // 204: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	165, // 205: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	167, // 206: choir.v1.Command.act:type_name -> choir.v1.Act
+	165, // 207: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	80,  // 208: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	166, // 209: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	170, // 210: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	32,  // 211: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	264, // 212: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	56,  // 213: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	178, // 214: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	237, // 215: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	177, // 216: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	78,  // 217: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	33,  // 218: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 219: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	181, // 220: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	33,  // 221: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	33,  // 222: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	183, // 223: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	182, // 224: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	33,  // 225: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	33,  // 226: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	187, // 227: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	33,  // 228: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	33,  // 229: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	33,  // 230: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	74,  // 231: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	191, // 232: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	184, // 233: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	240, // 234: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	33,  // 235: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	39,  // 236: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	33,  // 237: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	73,  // 238: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	74,  // 239: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	33,  // 240: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	237, // 241: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	239, // 242: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	206, // 243: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	207, // 244: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	39,  // 245: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	210, // 246: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	210, // 247: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	228, // 248: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	227, // 249: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	229, // 250: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	265, // 251: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	24,  // 252: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	233, // 253: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	230, // 254: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	238, // 255: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	238, // 256: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	241, // 257: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	243, // 258: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	242, // 259: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	242, // 260: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	244, // 261: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	250, // 262: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	251, // 263: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	248, // 264: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	253, // 265: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	252, // 266: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	256, // 267: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	259, // 268: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	79,  // 269: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	79,  // 270: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	257, // 271: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	258, // 272: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	77,  // 273: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	79,  // 274: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	76,  // 275: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	79,  // 276: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	21,  // 277: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	23,  // 278: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	29,  // 279: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	24,  // 280: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	34,  // 281: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	59,  // 282: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	62,  // 283: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	66,  // 284: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	69,  // 285: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	52,  // 286: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	86,  // 287: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	88,  // 288: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	91,  // 289: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	93,  // 290: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	100, // 291: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	102, // 292: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	104, // 293: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	107, // 294: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	111, // 295: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	115, // 296: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	117, // 297: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	119, // 298: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	109, // 299: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	121, // 300: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	123, // 301: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	132, // 302: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	134, // 303: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	138, // 304: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	138, // 305: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	69,  // 306: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	66,  // 307: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	144, // 308: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	147, // 309: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	125, // 310: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	127, // 311: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	234, // 312: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	131, // 313: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	130, // 314: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	129, // 315: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	67,  // 316: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	148, // 317: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	150, // 318: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	223, // 319: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	225, // 320: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	231, // 321: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 322: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 323: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 324: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 325: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	198, // 326: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 327: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	235, // 328: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	26,  // 329: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	18,  // 330: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	45,  // 331: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	152, // 332: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	67,  // 333: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	66,  // 334: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	154, // 335: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	160, // 336: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	162, // 337: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	54,  // 338: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	254, // 339: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	22,  // 340: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	22,  // 341: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	30,  // 342: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	25,  // 343: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	43,  // 344: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	61,  // 345: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	63,  // 346: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	67,  // 347: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	70,  // 348: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	53,  // 349: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	87,  // 350: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	89,  // 351: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	92,  // 352: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	94,  // 353: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	101, // 354: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	103, // 355: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	105, // 356: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	108, // 357: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	112, // 358: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	116, // 359: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	118, // 360: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	120, // 361: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	110, // 362: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	122, // 363: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	124, // 364: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	133, // 365: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	135, // 366: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	139, // 367: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	139, // 368: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	70,  // 369: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	67,  // 370: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	145, // 371: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	67,  // 372: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	126, // 373: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	128, // 374: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	67,  // 375: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	70,  // 376: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	70,  // 377: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	135, // 378: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 379: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	149, // 380: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	151, // 381: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	224, // 382: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	226, // 383: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	232, // 384: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 385: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 386: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 387: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 388: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	199, // 389: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 390: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	236, // 391: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	27,  // 392: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	19,  // 393: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	46,  // 394: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	153, // 395: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	68,  // 396: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	67,  // 397: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	156, // 398: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	161, // 399: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	163, // 400: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	55,  // 401: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	255, // 402: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	340, // [340:403] is the sub-list for method output_type
+	277, // [277:340] is the sub-list for method input_type
+	277, // [277:277] is the sub-list for extension type_name
+	277, // [277:277] is the sub-list for extension extendee
+	0,   // [0:277] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -22735,13 +23039,13 @@ func file_choir_v1_choir_proto_init() {
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[125].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[126].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[160].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[161].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -22794,7 +23098,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   261,
+			NumMessages:   263,
 			NumExtensions: 0,
 			NumServices:   21,
 		},

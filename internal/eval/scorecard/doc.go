@@ -1,0 +1,21 @@
+// Package scorecard is choir's one evaluation procedure. It decides how a model is served for
+// scoring, what the baselines are, how nodes are combined, and when a model beats its baseline.
+// Callers choose only the rows. docs/explanation/evaluation.md explains the rules to users.
+//
+// A caller that has the rows of all nodes, such as choir try, keeps a score for each row:
+//
+//	s, err := scorecard.For(release)
+//	served[node] = s.Score(test, scorecard.Served(release.Predictor(), personalModel))
+//	baselines[node] = s.ScoreBaselines(test, known)
+//	strongest, scores := scorecard.Strongest(s.Task, baselines)
+//	verdict := scorecard.Compare(s.Task, served, scores, origins).Verdict()
+//
+// A node streams its rows through a [Sheet], whose [Card] has only sums:
+//
+//	sheet.Add(batch, served)      // on each node
+//	all = all.Plus(sheet.Card(0)) // on the leader
+//	summary := all.Summary(kind, metric, scorecard.Confidence)
+//
+// To add a baseline, extend [BaselinesOf] and [Scorer.Baselines]. To add a kind of label, extend
+// [CardFigures] too. No result of this package decides whether a model is released.
+package scorecard
