@@ -24,7 +24,19 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 		out.RandomSplit, out.Public = fromTables && e.Nodes > 0, fromTables && e.Nodes == 0
 	}
 	out.Reason, out.Cause = reasonpb.Encode(why)
+	out.First = out.Backtest != nil && s.isFirstWithBacktest(r)
 	return out
+}
+
+// isFirstWithBacktest reports whether r has the first model that was published with its backtest.
+// So does a rollback to that model. A job update counts only if it brings another backtest.
+func (s *State) isFirstWithBacktest(r Release) bool {
+	for _, old := range s.Releases[r.Model] {
+		if old.Backtest.Legacy() == r.Backtest.Legacy() && old.Withheld() == "" {
+			return old.Variants[0].Blob == r.Variants[0].Blob
+		}
+	}
+	return false
 }
 
 // IsBaskets reports whether the release is a basket recommender.

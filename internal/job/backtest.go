@@ -18,10 +18,17 @@ import (
 // sent beside the job's specification, so it changes neither the job nor its terms.
 type Backtest struct {
 	Metric   string  `yaml:"metric"`   // key of the metric, such as auc or rmse
-	Value    float64 `yaml:"value"`    // the shared model's value of the metric; for baskets, the served value
+	Value    float64 `yaml:"value"`    // value of the metric for the model as nodes serve it
 	Baseline float64 `yaml:"baseline"` // the baseline's value on the same rows
 	Rows     int64   `yaml:"rows"`     // number of later rows or baskets
 	From     Date    `yaml:"from"`     // date of the first of these rows, such as 2026-05-01
+	// whether the model beats the baseline: better, not_better or too_few_rows. Without it, the
+	// backtest raises no alert
+	Verdict string `yaml:"verdict"`
+	// the model's average precision, for a rare boolean label
+	AveragePrecision float64 `yaml:"average_precision"`
+	// the baseline's average precision on the same rows
+	BaselinePrecision float64 `yaml:"baseline_precision"`
 	// digest of the schema's label and inputs. If it is set and no longer matches the schema, the
 	// backtest is not sent
 	Inputs string `yaml:"inputs"`
@@ -73,16 +80,20 @@ func (b Backtest) Message() (*choirv1.Backtest, error) {
 	if b == (Backtest{}) {
 		return nil, nil
 	}
-	m := &choirv1.Backtest{Metric: b.Metric, Rows: b.Rows, From: string(b.From)}
+	m := &choirv1.Backtest{Metric: b.Metric, Rows: b.Rows, From: string(b.From), Verdict: b.Verdict,
+		AveragePrecision:  toMillionths(b.AveragePrecision),
+		BaselinePrecision: toMillionths(b.BaselinePrecision)}
 	if err := CheckBacktest(m); err != nil {
 		return nil, err
 	}
 	if max(math.Abs(b.Value), math.Abs(b.Baseline)) > maxBacktestValue {
 		return nil, nil
 	}
-	m.Value, m.Baseline = int64(math.Round(b.Value*1e6)), int64(math.Round(b.Baseline*1e6))
+	m.Value, m.Baseline = toMillionths(b.Value), toMillionths(b.Baseline)
 	return m, nil
 }
+
+func toMillionths(x float64) int64 { return int64(math.Round(x * 1e6)) }
 
 var metricKey = regexp.MustCompile(`^[a-z][a-z0-9_@]{0,31}$`)
 
@@ -98,6 +109,13 @@ func CheckBacktest(m *choirv1.Backtest) error {
 		return setting.Errorf("backtest.rows", " is %d; expected at least 1", m.Rows)
 	case m.From != "" && err != nil:
 		return setting.Errorf("backtest.from", " is %.40q; expected a date such as 2026-05-01", m.From)
+	case !slices.Contains([]string{"", "better", "not_better", "too_few_rows"}, m.Verdict):
+		return setting.Errorf("backtest.verdict",
+			" is %.40q; expected better, not_better or too_few_rows", m.Verdict)
+	case m.AveragePrecision < 0 || m.AveragePrecision > 1e6:
+		return setting.Errorf("backtest.average_precision", " must be between 0 and 1")
+	case m.BaselinePrecision < 0 || m.BaselinePrecision > 1e6:
+		return setting.Errorf("backtest.baseline_precision", " must be between 0 and 1")
 	}
 	return nil
 }

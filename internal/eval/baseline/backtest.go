@@ -7,11 +7,21 @@ type Backtest struct {
 	Metric                string
 	Value, Baseline, Rows int64
 	From                  string `json:",omitempty"`
+
+	Verdict                             string `json:",omitempty"`
+	AveragePrecision, BaselinePrecision int64  `json:",omitempty"`
 }
 
 // BacktestOf converts a message, which may be nil.
 func BacktestOf(m *choirv1.Backtest) Backtest {
-	return Backtest{m.GetMetric(), m.GetValue(), m.GetBaseline(), m.GetRows(), m.GetFrom()}
+	return Backtest{m.GetMetric(), m.GetValue(), m.GetBaseline(), m.GetRows(), m.GetFrom(),
+		m.GetVerdict(), m.GetAveragePrecision(), m.GetBaselinePrecision()}
+}
+
+// Legacy returns the backtest without the fields that need protocol.Scorecards.
+func (b Backtest) Legacy() Backtest {
+	b.Verdict, b.AveragePrecision, b.BaselinePrecision = "", 0, 0
+	return b
 }
 
 // Message is the inverse of BacktestOf.
@@ -20,5 +30,6 @@ func (b Backtest) Message() *choirv1.Backtest {
 		return nil
 	}
 	return &choirv1.Backtest{Metric: b.Metric, Value: b.Value, Baseline: b.Baseline, Rows: b.Rows,
-		From: b.From}
+		From: b.From, Verdict: b.Verdict, AveragePrecision: b.AveragePrecision,
+		BaselinePrecision: b.BaselinePrecision}
 }

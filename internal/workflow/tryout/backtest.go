@@ -5,13 +5,16 @@ import (
 	"math"
 	"strings"
 	"time"
+
+	"choir.example/internal/eval/scorecard"
 )
 
 // BacktestKey returns the lines of a job file that record the best model's result on the test rows.
-// Like a release's validation metric, it is the result without personalisation, except for baskets.
+// It is the result behind the verdict: that of the model as nodes would serve it.
 // BacktestKey returns nil unless the test rows are the newest rows.
 func (r *Result) BacktestKey() []byte {
-	value, baseline := r.BestModel.Shared.Primary(), r.Baseline.Primary()
+	served := r.BestModel.Federated
+	value, baseline := served.Primary(), r.Baseline.Primary()
 	if !r.Split.Newest || math.IsNaN(value) || math.IsNaN(baseline) {
 		return nil
 	}
@@ -20,18 +23,20 @@ func (r *Result) BacktestKey() []byte {
 	if _, err := time.Parse(time.DateOnly, day); err == nil {
 		from = fmt.Sprintf(", from: %q", day)
 	}
-	rows := r.Rows.Test
-	comment := `# Result of choir try on rows that are later than those it trained on, without
-# personalisation. choir status shows it beside the validation metric, which comes from a
-# random split, until the schema's label or inputs change.
+	rows, precision := r.Rows.Test, ""
+	comment := `# Result of choir try on later rows, as nodes serve the model. choir status shows
+# it for the first release until it has live metrics, unless the schema's label or inputs change.
 `
 	if r.Slices != nil {
-		value, rows = r.BestModel.Federated.Primary(), r.Slices[0].Baskets
-		comment = `# Result of choir try on later baskets, as nodes serve the model. Each basket
-# counts as one row. The baseline is ` + r.Slices[0].Baseline + `. choir status shows both
-# until the schema's label or inputs change.
-`
+		rows = r.Slices[0].Baskets
+		comment += "# Each basket counts as one row. The baseline is " + r.Slices[0].Baseline + ".\n"
 	}
-	const key = "backtest: {metric: %q, value: %f, baseline: %f, rows: %d%s, inputs: %q}\n"
-	return fmt.Appendf([]byte(comment), key, r.Metric, value, baseline, rows, from, r.inputsDigest)
+	if share := r.Baseline.Value(scorecard.AveragePrecision); scorecard.IsRare(share) {
+		precision = fmt.Sprintf(", average_precision: %f, baseline_precision: %f",
+			served.Value(scorecard.AveragePrecision), share)
+	}
+	const key = "backtest: {metric: %q, value: %f, baseline: %f, rows: %d%s, inputs: %q, " +
+		"verdict: %q%s}\n"
+	return fmt.Appendf([]byte(comment), key, r.Metric, value, baseline, rows, from, r.inputsDigest,
+		r.AgainstBaseline, precision)
 }

@@ -79,9 +79,10 @@ func TestShopsThatDifferAreEvaluatedByTheirPersonalModels(t *testing.T) {
 		}
 	}
 	r.Split.Newest = true
-	shared := fmt.Sprintf("value: %f,", r.BestModel.Shared.Primary())
-	if key := string(r.BacktestKey()); !strings.Contains(key, shared) {
-		t.Errorf("no %q in %s", shared, key)
+	served := fmt.Sprintf("value: %f,", r.BestModel.Federated.Primary())
+	if key := string(r.BacktestKey()); !strings.Contains(key, served) ||
+		!strings.Contains(key, fmt.Sprintf("verdict: %q}", r.AgainstBaseline)) {
+		t.Errorf("no %q in %s", served, key)
 	}
 	if note := r.SharedNote(); !strings.Contains(note, "without personalisation: network 4.") {
 		t.Error(note)

@@ -1,12 +1,14 @@
 package jobfile
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -14,7 +16,7 @@ import (
 
 func TestABacktestTravelsBesideThePlainJobOnly(t *testing.T) {
 	const backtest = "backtest: {metric: auc, value: 0.861, baseline: 0.5, rows: 812, " +
-		"from: 2026-05-01}\n"
+		"from: 2026-05-01, verdict: better, average_precision: 0.4, baseline_precision: 0.02}\n"
 	read := func(keys string) (*Submission, error) {
 		dir := t.TempDir()
 		for name, text := range map[string]string{"job.yaml": "name: j\nschema: toy.yaml\n" + keys,
@@ -27,7 +29,8 @@ func TestABacktestTravelsBesideThePlainJobOnly(t *testing.T) {
 		return ReadContext(t.Context(), filepath.Join(dir, "job.yaml"), Overrides{}, io.Discard)
 	}
 	for keys, want := range map[string]*choirv1.Backtest{
-		"": {Metric: "auc", Value: 861_000, Baseline: 500_000, Rows: 812, From: "2026-05-01"},
+		"": {Metric: "auc", Value: 861_000, Baseline: 500_000, Rows: 812, From: "2026-05-01",
+			Verdict: "better", AveragePrecision: 400_000, BaselinePrecision: 20_000},
 
 		"privacy: {updates: masked}\n":              nil,
 		"privacy: {protect: example, epsilon: 3}\n": nil,
@@ -41,8 +44,20 @@ func TestABacktestTravelsBesideThePlainJobOnly(t *testing.T) {
 			t.Errorf("%q: backtest %v, or another specification", keys, with.Backtest)
 		}
 	}
+	for speaks, want := range map[uint32]bool{protocol.V5: false, protocol.V6: true} {
+		submitted, _ := read(backtest)
+		updated, _ := read(backtest)
+		to := federation{protocol: speaks}
+		err := errors.Join(submitted.Negotiate(t.Context(), to, io.Discard),
+			updated.NegotiateUpdate(t.Context(), to, submitted.Spec, io.Discard))
+		for _, b := range []*choirv1.Backtest{submitted.Backtest, updated.Backtest} {
+			if err != nil || b.Rows != 812 || (b.Verdict != "") != want || (b.AveragePrecision > 0) != want {
+				t.Errorf("protocol %d: %v, %v", speaks, b, err)
+			}
+		}
+	}
 	for good, bad := range map[string]string{"auc": "A B", "0.861": ".nan", "812": "0",
-		"2026-05-01": "May"} {
+		"2026-05-01": "May", "better": "good", "0.4": "4", "0.02": "-1"} {
 		_, err := read(strings.Replace(backtest, good, bad, 1))
 		if err == nil || !strings.Contains(err.Error(), "job.yaml:3: backtest") {
 			t.Errorf("%s: %v", bad, err)

@@ -39,6 +39,9 @@ func (s *Submission) NegotiateUpdate(
 	if err := s.keepTails(ctx, to, present, stderr); err != nil {
 		return err
 	}
+	if err := s.negotiateBacktest(ctx, to); err != nil {
+		return err
+	}
 	s.keepHistograms(present)
 	if err := s.keepCounts(ctx, to, present, stderr); err != nil {
 		return err
