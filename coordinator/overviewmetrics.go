@@ -37,15 +37,14 @@ func (g *gauges) setQuality(m *choirv1.ModelOverview) {
 				prometheus.Labels{"model": m.Model, "metric": f.Key})
 		}
 	}
-	setMetric("choir_coordinator_model_promised", "Primary validation metric of the newest release.",
-		m.Promised)
-	setMetric("choir_coordinator_model_live", "Primary live metric, measured on the nodes' "+
-		"newest rows.", m.Live)
+	setMetric("choir_coordinator_model_promised", "Primary metric of the newest release, on pooled "+
+		"validation rows.", m.Promised)
+	setMetric("choir_coordinator_model_live", "Latest primary metric: on the nodes' newest rows, or "+
+		"on the validation rows of a masked job's last run.", m.Live)
 	model := prometheus.Labels{"model": m.Model}
-	g.set("choir_coordinator_model_live_rows", "Number of outcomes from which the live metric is "+
-		"computed.",
+	g.set("choir_coordinator_model_live_rows", "Number of outcomes behind the latest metric.",
 		float64(m.LiveRows), model)
-	g.set("choir_coordinator_model_live_nodes", "Number of nodes that contribute to the live metric.",
+	g.set("choir_coordinator_model_live_nodes", "Number of nodes behind the latest metric.",
 		float64(m.LiveNodes), model)
 }
 

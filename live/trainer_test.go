@@ -119,7 +119,8 @@ func TestTrainerOfFlower(t *testing.T) {
 	t.Parallel()
 	s, _ := withTrainer(t, 1, 2, "numpy", python.Example(t, "flower.py"))
 	s.submitText("points", external+"rounds: 3\n")
-	if out := s.prints("job watch points", "release 1"); !regexp.MustCompile(`float32.* 0?\.[89]`).MatchString(out) {
+	out := s.prints("job watch points", "release 1")
+	if !regexp.MustCompile(`points: accuracy 0\.[89]`).MatchString(out) {
 		t.Errorf("the accuracy is below .8:\n%s", out)
 	}
 	s.choir("model", "export", "points", "--to", "points.safetensors")

@@ -51,7 +51,7 @@ func consolePicture(t *testing.T) []byte {
 	b.do(chromedp.Navigate(site.URL + "/nodes/shop-2"))
 	b.read("weeks-node", "shop-2", "no import has succeeded since")
 	b.do(chromedp.Navigate(site.URL))
-	b.read("weeks-overview", "Overview", "AUC has fallen", "validation metric at release")
+	b.read("weeks-overview", "Overview", "AUC has fallen", "AUC on new rows")
 	b.shape(look{scheme: "light", width: 1000})
 	height := loaded[int](b,
 		`Math.ceil(document.querySelector(".concerns").getBoundingClientRect().bottom) + 24`)

@@ -196,6 +196,6 @@ func TestOnlyTheSharedMetricLeaves(t *testing.T) {
 			l.failf(rulePrinted, "%v", q.Lines(false))
 		}
 		l.expect(told, fmt.Sprintf("auc of the federated model: 0.%02.0f0 on 200 rows", shared))
-		l.expect(l.choir("status"), fmt.Sprintf("AUC 0.%02.0f0 on 1 node", shared))
+		l.expect(l.choir("status --all"), fmt.Sprintf("AUC 0.%02.0f0 live on 1 node", shared))
 	})
 }

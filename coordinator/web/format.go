@@ -34,15 +34,13 @@ var templateFuncs = template.FuncMap{
 	"minute": formatMinute,
 	"ever":   formatMinuteOrNever,
 	"day":    formatDay,
-	"metric": formatMetric,
 
 	"fleet":    overview.DescribeFleet,
 	"severity": overview.Severity,
 	"relative": overview.RelativeTime,
 	"nextRun":  overview.NextRun,
 	"drift":    overview.DescribeDrift,
-	"metrics":  metricfmt.List,
-	"standing": metricfmt.StandingOf,
+	"standing": metricfmt.StandingOfModel,
 
 	"unnamed": func(all uint32, named []string) int { return max(int(all)-len(named), 0) },
 
@@ -86,14 +84,6 @@ func formatMinuteOrNever(ms int64) string {
 // formatDay formats a number of days since the Unix epoch as a date.
 func formatDay(n uint32) string {
 	return time.UnixMilli(int64(n) * dayMS).UTC().Format(time.DateOnly)
-}
-
-// formatMetric formats a metric's title and value in the same way as choir status.
-func formatMetric(f *choirv1.Figure) string {
-	if f == nil {
-		return "–"
-	}
-	return f.Title + " " + format.Metric(float64(f.Millionths)/1e6)
 }
 
 // plural formats a number followed by the singular or plural form of a noun.

@@ -36,8 +36,7 @@ func metricOf(m *choirv1.ModelOverview) *choirv1.Figure {
 }
 
 // liveChart draws a chart of a model's live metric up to the present. The chart also marks the
-// model's releases and shows their validation metrics. It returns "" if the line `live` has no
-// points. m may be nil.
+// model's releases. It returns "" if the line `live` has no points. m may be nil.
 func liveChart(
 	metric string, live plot.Line, m *choirv1.ModelOverview, nowMS int64, others ...plot.Line,
 ) template.HTML {
@@ -47,7 +46,7 @@ func liveChart(
 	live.End = true
 	from, to := live.X[0]-.5, max(live.X[len(live.X)-1], dayAt(nowMS))
 	c := plot.Chart{Title: capitalize(metric) + " on new rows", Days: true,
-		Lines: []plot.Line{live, validationSteps(m, from, to)},
+		Lines: []plot.Line{live},
 		Ticks: plot.Ticks{Name: "release number"}, MinSpan: math.Abs(live.Y[0]) / 10}
 	for _, l := range others {
 		if l = trimBefore(l, from); len(l.X) > 0 {
@@ -62,24 +61,6 @@ func liveChart(
 	}
 	// Treating the chart as trusted HTML is safe, because the SVG method escapes all text in it.
 	return template.HTML(c.SVG())
-}
-
-// validationSteps returns a step line that shows each release's validation metric, from the time of
-// that release until the next one.
-func validationSteps(m *choirv1.ModelOverview, from, to float64) plot.Line {
-	all, l := m.GetReleases(), plot.Line{Dashed: true}
-	for i, r := range all {
-		begin, end := max(dayAt(r.TimeMs), from), to
-		if i+1 < len(all) {
-			end = min(dayAt(all[i+1].TimeMs), to)
-		}
-		if r.Promised != nil && r.Promised.Key == metricOf(m).Key && begin <= end {
-			value := float64(r.Promised.Millionths) / 1e6
-			l.Name = "validation metric at release"
-			l.X, l.Y = append(l.X, begin, end), append(l.Y, value, value)
-		}
-	}
-	return l
 }
 
 // trimBefore returns l without the points to the left of x.

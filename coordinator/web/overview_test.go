@@ -67,10 +67,11 @@ func TestOverviewComesFirst(t *testing.T) {
 	s := watchedSite(t)
 	body := page(t, s, "/")
 	want(t, body, "2 nodes: 1 present, 1 resting", "2 alerts, 1 critical", "3 days ago",
-		"24 hours ago", "in 6 hours", "AUC 0.812", "AUC 0.550", "1 of 2 nodes", "fix: roll back",
-		`<a href="/nodes/n1">n1</a> and 30 more`, "n2 is protected", "validation metric at release",
+		"24 hours ago", "in 6 hours", "AUC 0.550 live on 1 node", "1 of 2 nodes", "fix: roll back",
+		`<a href="/nodes/n1">n1</a> and 30 more`, "n2 is protected",
 		"<circle", `href="/releases/shop/1"`, `href="/cluster"`)
-	never(t, body, "<script", "Term", "No alerts")
+	never(t, body, "<script", "Term", "No alerts", "0.812", "validation")
+	want(t, page(t, s, "/releases/shop/1"), "AUC 0.550 live")
 	want(t, page(t, s, "/cluster"), "Term")
 
 	s.overview.Concerns = nil
@@ -108,13 +109,10 @@ func TestNodePage(t *testing.T) {
 	want(t, page(t, site(t), "/nodes/n2"), "state away", "has not reported its condition")
 }
 
-func TestEachPromiseLastsUntilTheNextRelease(t *testing.T) {
-	noon := func(day int64) int64 { return day*dayMS + dayMS/2 }
-	l := validationSteps(&choirv1.ModelOverview{Releases: []*choirv1.ReleasePoint{
-		{TimeMs: noon(1), Promised: auc(500_000)}, {TimeMs: noon(12), Promised: auc(750_000)},
-		{TimeMs: noon(15)}}}, 10, 20)
-	if !slices.Equal(l.X, []float64{10, 12, 12, 15}) ||
-		!slices.Equal(l.Y, []float64{.5, .5, .75, .75}) {
-		t.Errorf("%v, %v", l.X, l.Y)
-	}
+func TestAMaskedRunIsNotCalledLive(t *testing.T) {
+	s := watchedSite(t)
+	s.overview.Models[0].LiveIsValidation, s.overview.Models[0].Curve = true, nil
+	body := page(t, s, "/")
+	want(t, body, "AUC 0.550 on validation rows in the last run")
+	never(t, body, "Live", " live")
 }

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/names"
 	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
@@ -41,7 +42,7 @@ type releaseBody struct {
 	Rows    []variantRow
 	Basis   string // Basis describes the data on which the metrics were measured.
 	// Standing compares the release with its baseline.
-	Standing *choirv1.Standing
+	Standing metricfmt.Standing
 	// Trial compares a canary with the previous release. It is nil unless this release is a canary.
 	Trial *canaryComparison
 	Fleet []*choirv1.UptakeGroup
@@ -96,7 +97,14 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		return view{}, errNotFound
 	}
 	body := releaseBody{Release: rel, Columns: metricColumns(rel.Task(), state.Evaluation{}),
-		Standing: s.Standing(rel)}
+		Standing: metricfmt.StandingOf(s.Standing(rel))}
+	if source, ok := c.source.(overviewSource); ok {
+		for _, m := range source.Overview(r.Context(), s).GetModels() {
+			if m.Model == model && m.Release == version && m.Live != nil {
+				body.Standing = metricfmt.StandingOfModel(m)
+			}
+		}
+	}
 	for _, v := range rel.Variants {
 		body.Rows = append(body.Rows, variantRow{v, metricColumns(rel.Task(), v.Evaluation)})
 	}

@@ -83,7 +83,8 @@ var layers = map[string][]string{
 	"internal/testutil":         {"internal/rpc", "proto"},
 	workflows:                   sharedAnd("coordinator", "node", "simulate"),
 
-	"internal/present/metricfmt": {"model", "proto"},
+	"internal/present/metricfmt": {"model", "internal/eval/scorecard", "internal/predict/personal",
+		"proto"},
 
 	// These two workflows do not run a federation.
 	"internal/workflow/modelcompress": sharedAnd("coordinator/state"),

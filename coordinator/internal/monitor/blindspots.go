@@ -62,7 +62,7 @@ func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) 
 		lines = append(lines, "the latest reports of nodes that were connected to "+overview.Names(down))
 	}
 	for _, m := range models {
-		if a.fromRuns[m.Model] {
+		if m.LiveIsValidation {
 			lines = append(lines, "live metrics of "+m.Model+": "+m.Blind)
 		}
 	}

@@ -28,8 +28,8 @@ const (
 		"or other nodes than recent releases did"
 )
 
-// checkMasked fills in the live metric of a recurring masked job's model from the job's last
-// evaluation round, and raises an alert if the metric has dropped.
+// checkMasked fills the Live fields of a recurring masked job's model with the validation metrics
+// of the job's last evaluation round, and raises an alert if the metric has dropped.
 func (a *assessor) checkMasked(v *modelView) {
 	j := v.job
 	if v.Release == 0 || v.Live != nil || j.Ended() || !j.Declared().NeedsSets() ||
@@ -44,7 +44,9 @@ func (a *assessor) checkMasked(v *modelView) {
 	v.Live, v.LiveRelease, v.Blind = metricOf(v.release), v.Release, measuredByRuns
 	v.Live.Millionths = e.Figures(v.release.Task())[0]
 	v.LiveRows, v.LiveNodes = uint64(e.Examples), uint32(e.Nodes)
-	a.fromRuns[v.Model] = true
+	rerun := v.release // so that the run's verdict needs as many rows as a release's
+	rerun.Variants = []state.Variant{{Evaluation: e}}
+	v.LiveIsValidation, v.LiveScorecard = true, a.State.Standing(rerun).Scorecard
 	compared := false
 	for _, r := range a.references(v) {
 		then := r.Variants[0].Evaluation
@@ -117,8 +119,9 @@ func (a *assessor) references(v *modelView) []state.Release {
 func (a *assessor) addMaskedDegradation(v *modelView, reference state.Release, now, was float64) {
 	nowText, wasText := format.MetricPair(now, was)
 	a.add(&choirv1.Concern{Kind: overview.Quality, Critical: true, Model: v.Model, Job: v.Job,
-		Text: fmt.Sprintf("model %s: %s of release %d is %s in the last run, but was %s when release "+
-			"%d was published", v.Model, v.Live.Title, v.Release, nowText, wasText, reference.Version),
+		Text: fmt.Sprintf("model %s: the pooled validation %s of release %d is %s in the last run, "+
+			"but was %s when release %d was published", v.Model, v.Live.Title, v.Release, nowText, wasText,
+			reference.Version),
 		Cure: "ask the node owners to run choir node status and check their exports; if the cause is " +
 			"concept drift, " + retrainHint(v.job)})
 }

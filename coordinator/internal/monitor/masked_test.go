@@ -67,7 +67,7 @@ func TestMaskedQuality(t *testing.T) {
 		o := w.assess().Overview
 		alert := len(o.Concerns) > 0 && o.Concerns[0].Kind == "quality" && o.Concerns[0].NodeCount == 0
 		if m := o.Models[0]; m.Live.GetMillionths() != c.live || m.Curve != nil || alert != c.alert ||
-			strings.Contains(o.BlindSpots[0], notCompared) == c.compared {
+			!m.LiveIsValidation || strings.Contains(o.BlindSpots[0], notCompared) == c.compared {
 			t.Errorf("%s: %v", name, o)
 		}
 	}

@@ -80,13 +80,12 @@ type assessor struct {
 	Facts
 	findings  []finding
 	protected map[release]bool // cached results of isProtected
-	fromRuns  map[string]bool  // models whose live metric comes from a masked job's runs
 }
 
 // Assess computes the overview that choir status shows. It modifies the nodes' health reports
 // (Condition) in facts.Nodes, removing any data that the privacy rules do not allow to be shown.
 func Assess(facts Facts) *Report {
-	a := &assessor{Facts: facts, protected: map[release]bool{}, fromRuns: map[string]bool{}}
+	a := &assessor{Facts: facts, protected: map[release]bool{}}
 	out := &choirv1.Overview{Cluster: a.State.Cluster, TimeMs: a.Now.UnixMilli()}
 	for _, n := range a.Nodes {
 		a.redact(n)

@@ -89,17 +89,6 @@ func (b Metrics) beatenBy(key string, value, loss float64) (byMetric, byLoss boo
 	return higher, false
 }
 
-// minLiveWeight is the weight (see livequality.Score) from which a live AUC is compared with 0.5.
-// Its standard error is then below 0.06.
-const minLiveWeight = 25
-
-// Guesses reports whether a live metric shows that a model is no better than a constant prediction.
-// Only an AUC can show this, because the other baselines depend on the labels of the live rows.
-func Guesses(live *choirv1.Figure, weight float64) bool {
-	auc := float64(live.GetMillionths()) / 1e6
-	return live.GetKey() == "auc" && weight >= minLiveWeight && !eval.Chance{}.Beaten(0, 0, &auc)
-}
-
 // Name describes the baseline of the metric with the given key.
 func Name(key string) string {
 	if key == "ndcg@10" {

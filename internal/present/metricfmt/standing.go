@@ -1,11 +1,11 @@
 package metricfmt
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/present/format"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/model/task"
@@ -17,8 +17,13 @@ type Standing struct {
 	Baseline *baselineView `json:"baseline,omitempty"`
 	Backtest *backtestView `json:"backtest,omitempty"`
 	Baskets  *Baskets      `json:"baskets,omitempty"`
+	// Headline is the one number that default views show, and its verdict is the one that warns.
+	Headline *Headline `json:"headline,omitempty"`
+
+	details []string
 }
 
+// baselineView is the comparison on validation rows.
 type baselineView struct {
 	// Verdict is better, not_better, too_few_rows or unknown.
 	Verdict string   `json:"verdict"`
@@ -27,8 +32,7 @@ type baselineView struct {
 	Model   *float64 `json:"model"`           // the release's value of the metric
 	Value   *float64 `json:"value"`           // the baseline's value on the same rows
 	Split   string   `json:"split,omitempty"` // random, public or newest_baskets
-	title   string
-	fix     string // empty unless the verdict calls for a warning
+	fix     string   // empty unless the verdict calls for a warning
 }
 
 type backtestView struct {
@@ -39,14 +43,50 @@ type backtestView struct {
 	From     string  `json:"from,omitempty"`
 }
 
-// StandingOf converts a release's standing. s is nil if the coordinator is too old to send it.
+// StandingOf is StandingOfModel for a release without live metrics.
 func StandingOf(s *choirv1.Standing) Standing {
+	return StandingOfModel(&choirv1.ModelOverview{Standing: s})
+}
+
+// StandingOfModel collects the results of a model's release, and picks its headline. It prefers
+// later rows at the nodes, then the backtest of a first release, and then validation.
+func StandingOfModel(m *choirv1.ModelOverview) Standing {
+	s := validationStanding(m.Standing)
+	var results []Headline
+	// A masked job's last run adds nothing if it is the one that evaluated the release.
+	if m.Live != nil && !(m.LiveIsValidation && m.Live.Millionths == m.Promised.GetMillionths()) {
+		results = append(results, latestResult(m))
+		s.details = append(s.details, results[0].String())
+	}
+	if t := m.Standing.GetBacktest(); t != nil {
+		s.Backtest = &backtestView{t.Metric, float64(t.Value) / 1e6, float64(t.Baseline) / 1e6,
+			t.Rows, t.From}
+		h := backtestResult(t, s.Baskets != nil)
+		if m.Standing.First {
+			results = append(results, h)
+		} else {
+			h.where += ", for an earlier release"
+		}
+		s.details = append(s.details, h.String())
+	}
+	h := s.validationResult(m)
+	if s.Baskets != nil {
+		s.details = append(s.details, s.Baskets.Lines(h.title+" "+h.where)...)
+	} else {
+		s.details = append(s.details, h.String())
+	}
+	s.Headline = pickHeadline(append(results, h))
+	return s
+}
+
+// validationStanding sets Baseline and Baskets. s is nil if the coordinator is too old to send it.
+func validationStanding(s *choirv1.Standing) Standing {
 	why := reasonpb.Of(s)
 	if s == nil {
 		why = reasons.New(reasons.BaselineUnknown)
 	}
 	b := &baselineView{Verdict: "unknown", Reason: why.String(), Metric: s.GetMetric().GetKey(),
-		Model: valueOf(s.GetMetric()), Value: valueOf(s.GetBaseline()), title: s.GetMetric().GetTitle()}
+		Model: valueOf(s.GetMetric()), Value: valueOf(s.GetBaseline())}
 	baskets := BasketsOf(s.GetBaskets().GetExamples(), s.GetBaskets().GetSums())
 	switch {
 	case why == nil:
@@ -56,7 +96,7 @@ func StandingOf(s *choirv1.Standing) Standing {
 	case why.Is(reasons.AtBaseline) && baskets != nil:
 		b.Verdict, b.fix = "not_better", basketsAtBaselineFix
 	case why.Is(reasons.AtBaseline):
-		b.Verdict, b.fix = "not_better", BaselineFix
+		b.Verdict, b.fix = "not_better", baselineFix
 	case why.Is(reasons.TooFewEvaluated) && s.Public:
 		b.Verdict, b.fix = "too_few_rows", "submit the job again with a larger validation file"
 	case why.Is(reasons.TooFewEvaluated):
@@ -70,23 +110,43 @@ func StandingOf(s *choirv1.Standing) Standing {
 	case s.GetPublic():
 		b.Split = "public"
 	}
-	out := Standing{Baseline: b, Baskets: baskets}
-	if t := s.GetBacktest(); t != nil {
-		out.Backtest = &backtestView{t.Metric, float64(t.Value) / 1e6, float64(t.Baseline) / 1e6,
-			t.Rows, t.From}
+	return Standing{Baseline: b, Baskets: baskets}
+}
+
+func (s Standing) validationResult(m *choirv1.ModelOverview) Headline {
+	b, h, rows := s.Baseline, figureResult(m.Standing.GetMetric()), "pooled validation rows"
+	switch c := m.Standing.GetScorecard(); {
+	case s.Baskets != nil:
+		rows = "each node's newest baskets"
+		h.offerBaseline("popularity", b.Value)
+		h.offerBaseline("buy-again", s.Baskets.All.BuyAgain)
+	case c != nil:
+		rows = "validation rows"
+		h = cardResult(c, baselineName(c), rows)
+	case b.Split == "": // an old coordinator, or trainers that may not measure the primary metric
+		h = figureResult(m.Promised)
+	case b.Metric == "ndcg@10":
+		h.offerBaseline("popularity", b.Value)
+	default:
+		h.offerBaseline("a constant prediction", b.Value)
 	}
-	return out
+	if b.Split == "public" {
+		rows = "public rows"
+	}
+	h.Source, h.where = "validation", "on "+rows
+	h.Verdict, h.reason, h.fix = scorecard.Verdict(b.Verdict), b.Reason, b.fix
+	return h
 }
 
 // AdviseForDevices adapts the fix in Warning to the release of a device job.
 func (s Standing) AdviseForDevices() {
-	if b := s.Baseline; b != nil && b.Verdict == "too_few_rows" && b.Split != "public" {
-		b.fix = "raise minimum_validation_rows, enrol more devices if needed, and train again"
+	if h := s.Headline; h != nil && h.Verdict == scorecard.TooFewRows && s.Baseline.Split != "public" {
+		h.fix = "raise minimum_validation_rows, enrol more devices if needed, and train again"
 	}
 }
 
-// BaselineFix is the advice for a model that is not clearly better than its baseline.
-const BaselineFix = "do not rely on its predictions; add rows, or columns that say more about " +
+// baselineFix is the advice for a model that is not clearly better than its baseline.
+const baselineFix = "do not rely on its predictions; add rows, or columns that say more about " +
 	"the label, and train again"
 
 func valueOf(f *choirv1.Figure) *float64 {
@@ -99,52 +159,31 @@ func valueOf(f *choirv1.Figure) *float64 {
 // Warning returns what is wrong with the release and how to fix it. Both are empty if the release
 // is clearly better than its baseline, or if the baseline is unknown.
 func (s Standing) Warning() (text, fix string) {
-	if s.Baseline == nil || s.Baseline.fix == "" {
+	if s.Headline == nil || s.Headline.fix == "" {
 		return "", ""
 	}
-	return s.Baseline.Reason, s.Baseline.fix
+	return s.Headline.reason, s.Headline.fix
 }
 
-// Summary returns lines for the validation metric and the backtest, with their baselines.
-func (s Standing) Summary() (lines []string) {
-	b := s.Baseline
-	if b == nil {
+// Details returns the results from all sources, with their baselines.
+func (s Standing) Details() []string { return s.details }
+
+// Lines returns the details, followed by the warning if there is one.
+func (s Standing) Lines() []string { return s.withWarning(s.details...) }
+
+// Brief returns the headline, followed by the warning if there is one.
+func (s Standing) Brief() []string {
+	if s.Headline == nil {
 		return nil
 	}
-	rows := map[string]string{"random": "a random split", "public": "public rows"}[b.Split]
-	switch {
-	case s.Baskets != nil:
-		lines = s.Baskets.Lines(b.title + " on each node's newest baskets")
-	case b.Model != nil && b.Value != nil && rows != "":
-		lines = append(lines, versus(b.title, *b.Model, rows, *b.Value))
-	case b.Model != nil && rows != "":
-		lines = append(lines, fmt.Sprintf("%s %s on %s; baseline unknown", b.title,
-			format.Metric(*b.Model), rows))
-	case b.Verdict == "unknown":
-		lines = append(lines, b.Reason)
-	}
-	if t := s.Backtest; t != nil {
-		line := versus(titleOf(t.Metric), t.Value, "later rows (choir try)", t.Baseline) + "; " +
-			format.Count(t.Rows, "row")
-		if t.From != "" {
-			line += " from " + t.From
-		}
-		lines = append(lines, line)
+	return s.withWarning(s.Headline.String())
+}
+
+func (s Standing) withWarning(lines ...string) []string {
+	if text, fix := s.Warning(); text != "" {
+		return append(slices.Clip(lines), "warning: "+text+"; "+fix)
 	}
 	return lines
-}
-
-// Lines returns the summary, followed by the warning if there is one.
-func (s Standing) Lines() []string {
-	if text, fix := s.Warning(); text != "" {
-		return append(s.Summary(), "warning: "+text+"; "+fix)
-	}
-	return s.Summary()
-}
-
-func versus(title string, value float64, rows string, baseline float64) string {
-	return fmt.Sprintf("%s %s on %s; baseline %s", title, format.Metric(value), rows,
-		format.Metric(baseline))
 }
 
 // titleOf returns the display name of the metric with the given key.

@@ -25,17 +25,19 @@ func TestStanding(t *testing.T) {
 		{&choirv1.Standing{Metric: auc(929_000), Baseline: auc(500_000), RandomSplit: true,
 			Backtest: &choirv1.Backtest{Metric: "auc", Value: 861_000, Baseline: 500_000, Rows: 812,
 				From: "2026-05-01"}},
-			"AUC 0.929 on a random split; baseline 0.500\n" +
-				"AUC 0.861 on later rows (choir try); baseline 0.500; 812 rows from 2026-05-01",
+			"AUC 0.861 on 812 later rows from 2026-05-01 (choir try), possibly without personalisation, " +
+				"for an earlier release; baseline 0.500 (the best prediction without a model)\n" +
+				"AUC 0.929 on pooled validation rows; baseline 0.500 (a constant prediction)",
 			`{"baseline":{"verdict":"better","metric":"auc","model":0.929,"value":0.5,"split":"random"},` +
-				`"backtest":{"metric":"auc","value":0.861,"baseline":0.5,"rows":812,"from":"2026-05-01"}}`},
+				`"backtest":{"metric":"auc","value":0.861,"baseline":0.5,"rows":812,"from":"2026-05-01"},` +
+				`"headline":{"source":"validation","metric":"auc","value":0.929,"baseline":0.5,`},
 		{because(reasons.New(reasons.AtBaseline, "a constant prediction", "90 rows"),
 			&choirv1.Standing{Metric: auc(510_000), Baseline: auc(500_000), Public: true}),
-			"AUC 0.510 on public rows; baseline 0.500\nwarning: the model is not clearly better",
+			"AUC 0.510 on public rows; baseline 0.500 (a constant prediction)\nwarning: the model is not",
 			`{"baseline":{"verdict":"not_better"`},
 		{because(reasons.New(reasons.BaselineUnknown),
 			&choirv1.Standing{Metric: auc(800_000), RandomSplit: true}),
-			"AUC 0.800 on a random split; baseline unknown", `{"baseline":{"verdict":"unknown"`},
+			"AUC 0.800 on pooled validation rows; baseline unknown", `{"baseline":{"verdict":"unknown"`},
 		{nil, "the baseline is unknown", `{"baseline":{"verdict":"unknown"`},
 	} {
 		s := StandingOf(c.standing)

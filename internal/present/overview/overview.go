@@ -19,7 +19,7 @@ const (
 	Coordinator = "coordinator" // a coordinator is down or unhealthy, or there is no leader
 	Fork        = "fork"        // nodes have seen two conflicting versions of the audit log
 	Quality     = "quality"     // a model's live metric has degraded
-	Baseline    = "baseline"    // a release is not clearly better than a constant prediction
+	Baseline    = "baseline"    // a release is not clearly better than its baseline
 	Drift       = "drift"       // a column's distribution differs from the training data
 	Schema      = "schema"      // many of the nodes' rows do not fit a job's schema
 	Job         = "job"         // a job has failed, or its runs keep failing

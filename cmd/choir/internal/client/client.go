@@ -21,13 +21,14 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/rpc"
 	"choir.example/internal/rpc/tunnel"
 	choirv1 "choir.example/proto/choir/v1"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // ConnectTimeout is the timeout for connecting to one address. When it expires, the client tries
@@ -68,6 +69,14 @@ func (f *Federation) Officers() choirv1.OfficersClient {
 // Monitoring returns a client for the federation's status overview.
 func (f *Federation) Monitoring() choirv1.MonitoringClient {
 	return choirv1.NewMonitoringClient(&failoverConn{f})
+}
+
+// LiveModels returns the models that have been measured since their release. It returns nil if the
+// coordinator cannot tell, because callers can still show a release's own metrics.
+func (f *Federation) LiveModels(ctx context.Context) []*choirv1.ModelOverview {
+	o, _ := f.Monitoring().GetOverview(ctx, &choirv1.OverviewRequest{})
+	return slices.DeleteFunc(o.GetModels(),
+		func(m *choirv1.ModelOverview) bool { return m.Live == nil })
 }
 
 // Push submits a job that starts from a model file. If a coordinator is unavailable, Push sends the

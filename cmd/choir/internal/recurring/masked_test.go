@@ -16,7 +16,7 @@ func TestStatusMonitorsAMaskedRegression(t *testing.T) {
 		s.pass()
 		s.wantAlerts()
 		screen := s.choir(seal.RoleOperator, "status")
-		if !regexp.MustCompile(`RMSE [\d.]+ on 3 nodes`).MatchString(screen) {
+		if !regexp.MustCompile(`RMSE [\d.]+ on (pooled )?validation rows`).MatchString(screen) {
 			s.t.Error(screen)
 		}
 		for at, base := range []float64{28, 22, 22} {

@@ -60,3 +60,12 @@ func Variants(variants []*choirv1.Variant) (views []Variant) {
 	}
 	return views
 }
+
+// Standing converts the standing of a release with the given first variant.
+func Standing(s *choirv1.Standing, first Variant) metricfmt.Standing {
+	if first.Synthetic {
+		return metricfmt.StandingOf(s)
+	}
+	return metricfmt.StandingOfModel(
+		&choirv1.ModelOverview{Standing: s, Promised: first.Metrics.First()})
+}

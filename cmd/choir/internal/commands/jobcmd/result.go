@@ -38,36 +38,15 @@ func (v *jobView) failureHint() string {
 	return hint
 }
 
-// qualityText returns lines with the metrics of the released variants. It adds a line if an earlier
-// round had a better model.
+// qualityText returns the remarks that follow a release's headline: the trainers' own metrics,
+// warnings, and whether an earlier round had a better model.
 func (v *jobView) qualityText() (lines []string) {
 	if !view.AnyPublished(v.Variants) {
 		return nil
 	}
 	first := v.Variants[0].Metrics.First()
-	if first == nil || v.Standing.Baskets != nil {
+	if first == nil || v.Standing.Baskets != nil || v.Variants[0].Synthetic {
 		return nil
-	}
-	round, best := v.bestRound()
-	better := metricfmt.Better(best, first) && !v.releasesBest
-	bestText, firstText := metricfmt.Pair(best, first)
-	var each []string
-	for i, x := range v.Variants {
-		text := x.Name + " " + metricfmt.Text(x.Metrics.First())
-		if i == 0 && better {
-			text = x.Name + " " + firstText
-		}
-		if !x.Published {
-			text += " (withheld)"
-		}
-		each = append(each, text)
-	}
-	if v.Variants[0].Synthetic {
-		return []string{first.Title + " on synthetic rows: " + strings.Join(each, ", "), view.SyntheticNote}
-	}
-	lines = append(lines, first.Title+" on validation rows: "+strings.Join(each, ", "))
-	if others := v.Variants[0].Metrics.Others(); others != "" {
-		lines = append(lines, v.Variants[0].Name+": "+others)
 	}
 	if own := v.Variants[0].Metrics.OfTrainers(); own != "" {
 		lines = append(lines, v.Variants[0].Name+", as reported by the trainers: "+own)
@@ -81,11 +60,11 @@ func (v *jobView) qualityText() (lines []string) {
 			lines = append(lines, off)
 		}
 	}
-	if better {
+	if round, best := v.bestRound(); metricfmt.Better(best, first) && !v.releasesBest {
 		lines = append(lines,
-			fmt.Sprintf("round %d was better, with %s %s; to publish the best model, set release: best in "+
-				"the job file; to download that round's model, run choir job model %s --round %d",
-				round, best.Title, bestText, v.Name, round))
+			fmt.Sprintf("round %d had a better validation %s; to publish the best model, set release: best "+
+				"in the job file; to download that round's model, run choir job model %s --round %d",
+				round, best.Title, v.Name, round))
 	}
 	return lines
 }
@@ -111,17 +90,21 @@ func (v *jobView) bestRound() (round uint64, best *choirv1.Figure) {
 	return round, best
 }
 
-// withheldText returns lines that explain why each withheld variant failed its quality gate, and
-// how to fix that.
-func (v *jobView) withheldText() (lines []string) {
+// variantsText returns lines that explain why each withheld variant failed its quality gate and how
+// to fix that, and then list the published variants.
+func (v *jobView) variantsText() (lines []string) {
 	if !view.AnyPublished(v.Variants) {
 		return nil
 	}
+	var published []string
 	for _, x := range v.Variants {
-		if !x.Published {
+		if x.Published {
+			published = append(published, x.Name)
+		} else {
 			lines = append(lines, fmt.Sprintf("%s is withheld: %s", x.Name, x.Reason),
 				"  "+gate.Hint(x.Name, strings.HasPrefix(v.Name, "push-")))
 		}
 	}
-	return lines
+	return append(lines, "variants: "+strings.Join(published, ", ")+
+		"; run choir model show to see their metrics")
 }

@@ -30,28 +30,27 @@ func TestQualityNamesABetterRound(t *testing.T) {
 	}}
 	v.Variants = []view.Variant{{Name: "float32", Published: true, Metrics: auc(.8)},
 		{Name: "int8", Metrics: auc(.6)}}
-	want := []string{"AUC on validation rows: float32 0.800, int8 0.600 (withheld)",
-		"float32: accuracy 0.000, cross entropy 0.000",
-		"round 2 was better, with AUC 0.820; to publish the best model, set release: best in the job " +
+	want := []string{
+		"round 2 had a better validation AUC; to publish the best model, set release: best in the job " +
 			"file; to download that round's model, run choir job model j --round 2"}
 	if got := v.qualityText(); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	v.Rounds[5].Masking = &groups.Attempt{}
 	v.Rounds[5].Metrics.Examples++
-	if got := v.qualityText(); len(got) != 2 {
+	if got := v.qualityText(); len(got) != 0 {
 		t.Errorf("other sets measured the better round: %q", got)
 	}
 	v.Rounds[5].Metrics.Examples--
 	v.releasesBest = true // the evaluation round found the last model equally good
-	if got := v.qualityText(); len(got) != 2 {
+	if got := v.qualityText(); len(got) != 0 {
 		t.Errorf("the best is released: %q", got)
 	}
 	v.releasesBest, v.Variants[0].Metrics = false, auc(.82)
-	if got := v.qualityText(); len(got) != 2 {
+	if got := v.qualityText(); len(got) != 0 {
 		t.Errorf("as good as the best: %q", got)
 	}
-	v.Variants[0].Published = false
+	v.Variants[0].Published, v.Variants[0].Metrics = false, auc(.8)
 	if got := v.qualityText(); got != nil {
 		t.Errorf("nothing published: %q", got)
 	}

@@ -56,7 +56,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return client.JobError(c.Name, err)
 	}
 	f.RefreshAddresses(ctx)
-	v := newJobView(s)
+	v := liveJobView(ctx, f, s)
 	if v.Terms, err = termsOf(s); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if v.Plan != nil {
 		fmt.Fprintln(t.Out, "settings:", v.Plan)
 	}
-	for _, line := range slices.Concat(v.Run.text(), v.endText(), v.Standing.Lines(), v.Share.text(),
+	for _, line := range slices.Concat(v.Run.text(), v.endText(), v.Standing.Brief(), v.Share.text(),
 		timing.Lines(s), v.stepText(), v.stragglersText()) {
 		fmt.Fprintln(t.Out, line)
 	}
@@ -127,7 +127,7 @@ func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
 // metrics appear only if the job has such data.
 func (v *jobView) printRounds(out io.Writer) error {
 	head := []string{"ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED",
-		"METRIC BEFORE"}
+		"POOLED VALIDATION BEFORE"}
 	timed := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Time != nil })
 	if timed {
 		head = append(head, "TIME", "NODE TIME", "WAITED FOR")

@@ -1,9 +1,11 @@
 package jobcmd
 
 import (
+	"context"
 	"fmt"
 	"math"
 
+	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
@@ -145,13 +147,27 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	v.Usage, v.TotalUsage = timing.UsageOf(s.Usage), timing.UsageOf(s.TotalUsage)
 	v.Variants = view.Variants(s.Variants)
 	if view.AnyPublished(v.Variants) {
-		v.Standing = metricfmt.StandingOf(s.Standing)
+		v.Standing = view.Standing(s.Standing, v.Variants[0])
 	}
 	d := declaredBy(s)
 	if d.Devices {
 		v.Standing.AdviseForDevices()
 	}
 	v.admitting = d.ChecksIn() && s.State == state.JobRunning && why != nil
+	return v
+}
+
+// liveJobView is like newJobView, but gives a served release the same headline as choir status.
+func liveJobView(ctx context.Context, f *client.Federation, s *choirv1.JobStatus) jobView {
+	v := newJobView(s)
+	if v.Headline == nil {
+		return v
+	}
+	for _, m := range f.LiveModels(ctx) {
+		if m.Job == v.Name && m.Release == v.Release {
+			v.Standing = metricfmt.StandingOfModel(m)
+		}
+	}
 	return v
 }
 

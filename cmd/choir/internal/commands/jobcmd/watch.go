@@ -9,6 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/mlflow"
@@ -18,8 +21,6 @@ import (
 	"choir.example/internal/rpc/jobwatch"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // WatchCommand implements `choir job watch`. The `choir model push` command also uses it, to follow
@@ -35,10 +36,12 @@ type WatchCommand struct {
 func (WatchCommand) Help() string {
 	return `Prints the job's state, what it is waiting for, and a line for each round that closes or is
 abandoned. With -o json, it prints the whole job on one line whenever the job changes. If a
-coordinator fails, the command switches to another one. At the end it prints the metrics of the
-released variants. The exit code is 0 if the job finished, and 1 if the job failed, was stopped, or
-did not publish an expected release. For a recurring job (one that sets every), the command keeps
-waiting between runs and reports each release.
+coordinator fails, the command switches to another one. At the end it prints the release's quality
+and baseline; choir model show has the other metrics and variants.
+
+The exit code is 0 if the job finished, and 1 if the job failed, was stopped, or did not publish an
+expected release. For a recurring job (one that sets every), the command keeps waiting between runs
+and reports each release.
 
 When a round takes more than five seconds, the command lists the slow nodes and their progress. For
 a round with secure aggregation, it shows the groups, thresholds, survivors and current step. It
@@ -64,23 +67,23 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	terms := termsCache{fetch: func(ctx context.Context) (*choirv1.JobStatus, error) {
 		return f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 	}}
-	last, err := watchJob(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
+	var v jobView
+	err = watchJob(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
 		// Fetch the job terms only if an MLflow server is configured. They are needed only to log
 		// the configured number of rounds there.
 		if server != nil {
 			terms.addTo(ctx, s)
 		}
 		track.reportStatus(s)
+		v = liveJobView(ctx, f, s)
 		if c.JSON() {
-			return cli.PrintJSON(t.Out, newJobView(s))
+			return cli.PrintJSON(t.Out, v)
 		}
-		v := newJobView(s)
 		return cmp.Or(w.print(v), w.printStragglers(v, time.Now()))
 	})
 	if err != nil {
 		return err
 	}
-	v := newJobView(last)
 	if !c.JSON() {
 		fmt.Fprintf(t.Out, "%s: %s after round %d%s%s\n", v.Name, v.State, v.Round,
 			parenthesized(v.Reason),
@@ -91,7 +94,7 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if v.Epsilon > 0 {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.epsilonText())
 		}
-		for _, line := range slices.Concat(v.qualityText(), v.Standing.Lines(), v.withheldText()) {
+		for _, line := range slices.Concat(v.Standing.Brief(), v.qualityText(), v.variantsText()) {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
 		}
 	}
@@ -139,7 +142,7 @@ func (w *watcher) print(v jobView) error {
 			line += fmt.Sprintf(", %d rejected", r.Rejected)
 		}
 		if f := r.Metrics.First(); f != nil {
-			line += fmt.Sprintf(", %s %s before the round", f.Title, metricfmt.Text(f))
+			line += fmt.Sprintf(", pooled validation %s %s before the round", f.Title, metricfmt.Text(f))
 		}
 		if text := r.Metrics.OfTrainers(); text != "" {
 			line += "; trainers: " + text
@@ -205,7 +208,7 @@ func (w *watcher) print(v jobView) error {
 // releaseMetrics returns the metrics of a resting job's release. They may predate the rounds above
 // them, because a requested run has not started yet or because the last run published nothing.
 func (w *watcher) releaseMetrics(v jobView) []string {
-	lines := slices.Concat(v.qualityText(), v.Standing.Lines())
+	lines := slices.Concat(v.Standing.Brief(), v.qualityText())
 	if len(lines) > 0 && !w.justPublished {
 		lines = slices.Insert(lines, 0, fmt.Sprintf(
 			"the metrics below are those of release %d, from round %d; the job has published nothing since",
@@ -240,12 +243,11 @@ func (r roundView) zeroedText() string {
 		"range, or set rounding: stochastic", r.Round, 100*r.Erased)
 }
 
-// watchJob passes every status of a job to the callback until the job ends, and returns the last
-// status. If a coordinator fails, watchJob switches to another one. It gives up after a minute
-// without a response.
+// watchJob passes every status of a job to the callback until the job ends. If a coordinator
+// fails, watchJob switches to another one. It gives up after a minute without a response.
 func watchJob(
 	ctx context.Context, f *client.Federation, name string, each func(*choirv1.JobStatus) error,
-) (*choirv1.JobStatus, error) {
+) error {
 	var last *choirv1.JobStatus
 	lastStatusAt := time.Now()
 	for {
@@ -255,18 +257,18 @@ func watchJob(
 			if s, err = stream.Recv(); err == nil {
 				last, lastStatusAt = s, time.Now()
 				if err := each(s); err != nil {
-					return nil, err
+					return err
 				}
 			}
 		}
 		switch {
 		case ctx.Err() != nil:
-			return nil, errors.New("interrupted; the job continues to run")
+			return errors.New("interrupted; the job continues to run")
 		case errors.Is(err, io.EOF) && last != nil:
-			return last, nil
+			return nil
 		case status.Code(err) != codes.Unavailable || last == nil ||
 			time.Since(lastStatusAt) > time.Minute:
-			return nil, client.JobError(name, err)
+			return client.JobError(name, err)
 		}
 		f.Addresses = append(f.Addresses[1:], f.Addresses[0]) // try a different coordinator first
 		select {

@@ -82,7 +82,7 @@ func TestWatchSaysWhenMetricsAreThoseOfAnEarlierRelease(t *testing.T) {
 		out.Reset()
 		err := w.print(jobView{Name: "j", State: c.state, Release: c.release,
 			ReleasedRound: 5 * c.release,
-			Variants:      []view.Variant{{Name: "float32", Published: true, Metrics: auc(.8)}}})
+			Standing:      view.Standing(nil, view.Variant{Metrics: auc(.8)})})
 		if err != nil || !strings.Contains(out.String(), c.want) {
 			t.Errorf("status %d prints\n%s%v", i, &out, err)
 		}

@@ -29,7 +29,12 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	v := newReleaseView(r)
-	v.Standing = metricfmt.StandingOf(r.Standing)
+	v.Standing = view.Standing(r.Standing, v.Variants[0])
+	for _, m := range f.LiveModels(ctx) {
+		if m.Model == r.Model && m.Release == r.Version {
+			v.Standing = metricfmt.StandingOfModel(m)
+		}
+	}
 	if v.Recalled {
 		named := &audit.Order{Model: r.Model, Version: r.Version, Blobs: variantBlobs(r)}
 		if v.Recall, err = findRecall(ctx, f, named); err != nil {
@@ -106,7 +111,7 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 		fmt.Fprintf(t.Out, "%s: %s\n", r.Variants[0].Name, others)
 	}
 	if r.Basis != "" {
-		_, err = fmt.Fprintln(t.Out, r.Basis)
+		_, err = fmt.Fprintln(t.Out, "the metrics above are pooled, and were", r.Basis)
 	}
 	return err
 }

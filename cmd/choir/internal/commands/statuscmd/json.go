@@ -48,6 +48,8 @@ type modelView struct {
 	Releases    []releaseView `json:"releases"`
 	// LiveBaselines holds a basket recommender's baselines on the baskets of the live metric.
 	LiveBaselines metricfmt.Quality `json:"live_baselines,omitzero"`
+	// LiveIsValidation is true if Live is a masked job's validation metric from its last run.
+	LiveIsValidation bool `json:"live_is_validation,omitempty"`
 	metricfmt.Standing
 }
 
@@ -94,13 +96,13 @@ func newModelView(m *choirv1.ModelOverview) modelView {
 		NextRun: cli.Timestamp(m.NextRunMs), Metric: m.Promised.GetKey(),
 		AtRelease: metricValue(m.Promised),
 		Live:      metricValue(m.Live), LiveRows: m.LiveRows, LiveNodes: m.LiveNodes, Blind: m.Blind,
-		LiveRelease: m.LiveRelease,
-		Serving:     m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}
+		LiveRelease: m.LiveRelease, LiveIsValidation: m.LiveIsValidation,
+		Serving: m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}
 	if m.Live != nil {
 		v.Metric, v.LiveBaselines.Figures = m.Live.Key, m.LiveBaselines
 	}
 	if m.Release > 0 {
-		v.Standing = metricfmt.StandingOf(m.Standing)
+		v.Standing = metricfmt.StandingOfModel(m)
 	}
 	for _, p := range m.Curve {
 		day := time.Unix(int64(p.Day)*24*60*60, 0).UTC().Format(time.DateOnly)

@@ -15,9 +15,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Limits on the number of models and alerts in the default output. It shows baselines only if there
-// are at most maxBaselines models.
-const maxModels, maxBaselines, maxAlerts = 10, 5, 8
+// Limits on the number of models and alerts in the default output. It describes the headlines only
+// if there are at most maxDescribed models.
+const maxModels, maxDescribed, maxAlerts = 10, 5, 8
 
 func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	models, alerts := o.Models, o.Concerns
@@ -31,10 +31,10 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 			return err
 		}
 		printMore(&b, len(o.Models)-len(models), "model")
-		if all || len(models) <= maxBaselines {
-			printBaselines(&b, models)
+		if all || len(models) <= maxDescribed {
+			printQuality(&b, models, all)
 		} else {
-			b.WriteString("to see the models' baselines, run choir status --all\n")
+			b.WriteString("to see how the models were measured, run choir status --all\n")
 		}
 	} else {
 		fmt.Fprintf(&b, "%s has no leader\n", o.Cluster)
@@ -63,21 +63,26 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	return err
 }
 
-// printBaselines prints each release's metrics beside those of its baseline. Warnings are omitted,
+// printQuality describes each model's headline, or all of its results. Warnings are omitted,
 // because they are among the alerts.
-func printBaselines(w io.Writer, models []*choirv1.ModelOverview) {
+func printQuality(w io.Writer, models []*choirv1.ModelOverview, all bool) {
 	gap := "\n"
 	for _, m := range models {
 		if m.Release == 0 {
 			continue
 		}
-		for _, line := range metricfmt.StandingOf(m.Standing).Summary() {
+		s := metricfmt.StandingOfModel(m)
+		lines := []string{s.Headline.String()}
+		if all {
+			lines = s.Details()
+		}
+		for _, line := range lines {
 			fmt.Fprintf(w, "%s%s: %s\n", gap, m.Model, line)
 			gap = ""
 		}
-		if len(m.LiveBaselines) > 0 {
-			fmt.Fprintf(w, "%s: live %s, %s (%s)\n", m.Model, formatMetric(m.Live),
-				metricfmt.List(m.LiveBaselines), format.Count(m.LiveRows, "basket"))
+		if all && len(m.LiveBaselines) > 0 {
+			fmt.Fprintf(w, "%s: live baselines: %s (%s)\n", m.Model, metricfmt.List(m.LiveBaselines),
+				format.Count(m.LiveRows, "basket"))
 		}
 	}
 }
@@ -106,10 +111,10 @@ func firstModels(o *choirv1.Overview) []*choirv1.ModelOverview {
 
 func modelTable(models []*choirv1.ModelOverview, o *choirv1.Overview) *cli.Table {
 	nowMs := o.TimeMs
-	tab := cli.NewTable("MODEL", "RELEASE", "AGE", "LAST RUN", "NEXT RUN", "AT RELEASE", "LIVE",
-		"SERVED BY")
+	tab := cli.NewTable("MODEL", "RELEASE", "AGE", "LAST RUN", "NEXT RUN", "QUALITY", "BASELINE",
+		"SOURCE", "SERVED BY")
 	for _, m := range models {
-		release, age, live, served := "", "", formatMetric(m.Live), ""
+		release, age, served := "", "", ""
 		if m.Release > 0 {
 			release, served = fmt.Sprint(m.Release), fmt.Sprintf("%d of %d", m.Serving, m.Due)
 		}
@@ -122,23 +127,11 @@ func modelTable(models []*choirv1.ModelOverview, o *choirv1.Overview) *cli.Table
 		if m.ReleasedMs > 0 {
 			age = overview.FormatDuration(time.Duration(nowMs-m.ReleasedMs) * time.Millisecond)
 		}
-		if m.Live != nil {
-			live += " on " + format.Count(m.LiveNodes, "node")
-			if m.LiveRelease > 0 && m.LiveRelease != m.Release {
-				live += fmt.Sprintf(", release %d", m.LiveRelease)
-			}
-		}
+		quality, baseline, source := metricfmt.StandingOfModel(m).Headline.Cells()
 		tab.Add(m.Model, release, age, overview.RelativeTime(m.LastRunMs, nowMs),
-			overview.NextRun(m, nowMs), formatMetric(m.Promised), live, served)
+			overview.NextRun(m, nowMs), quality, baseline, source, served)
 	}
 	return tab
-}
-
-func formatMetric(f *choirv1.Figure) string {
-	if f == nil {
-		return ""
-	}
-	return f.Title + " " + format.Metric(float64(f.Millionths)/1e6)
 }
 
 // rejectionKinds rewords alerts about rejected imports. It replaces the short reason from the

@@ -23,17 +23,17 @@ type Command struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Check bool `help:"Exit with code 1 if there are any alerts."`
-	All   bool `help:"Show all models and alerts, not only the first few."`
+	All   bool `help:"Show all models and alerts, and each model's metrics from all sources."`
 }
 
 // Help returns the detailed text for --help.
 func (Command) Help() string {
-	return `Shows each model's release, its last and next run, its validation metric at release, the
-same metric measured live on the nodes' newer rows, and how many nodes serve it. It then lists the
-open alerts, most severe first, each with a suggested fix, and anything that the coordinators cannot
+	return `Shows each model's release, its last and next run, its quality beside a baseline, and how
+many nodes serve it. The quality comes from the nodes' later rows (live), or else from choir try
+(backtest; first release only), or else from validation rows. The command then lists the open
+alerts, most severe first, each with a suggested fix, and anything that the coordinators cannot
 monitor. An alert clears when its cause is resolved. If there is no leader, only the coordinators
-are shown. The JSON output is complete, and includes each model's live metric by day. For a
-masked job, the live metric comes from the evaluation in its last run.
+are shown. The JSON output is complete, and includes each model's live metric by day.
 
 Example: choir status --check`
 }

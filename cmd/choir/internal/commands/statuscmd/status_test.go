@@ -80,12 +80,28 @@ func TestALargeFederationFitsOnAScreen(t *testing.T) {
 	lines := strings.Split(screen.String(), "\n")
 	if len(lines) > 36 || lines[0] != "shop has 5000 nodes: 4000 present, 900 resting, 100 away" ||
 		strings.Join(strings.Fields(lines[3]), " ") !=
-			"m29 2 3 days 2 hours ago in 5 hours AUC 0.810 AUC 0.810 on 4000 nodes 4999 of 5000" ||
+			"m29 2 3 days 2 hours ago in 5 hours AUC 0.810 - live 4999 of 5000" ||
 		!strings.Contains(screen.String(), "and 22 more alerts; run choir status --all") {
 		t.Error(screen.String())
 	}
 	if strings.Count(all.String(), "fix:") != 30 || strings.Count(all.String(), "4999") != 30 ||
-		strings.Count(all.String(), "the baseline is unknown") != 30 {
+		strings.Count(all.String(), "on pooled validation rows") != 30 {
 		t.Error(all.String())
+	}
+}
+
+func TestOnlyTheDetailsHaveSeveralValues(t *testing.T) {
+	auc := func(v int64) *choirv1.Figure { return &choirv1.Figure{Title: "AUC", Millionths: v} }
+	o := &choirv1.Overview{Models: []*choirv1.ModelOverview{{Model: "m", Release: 1,
+		Promised: auc(944_000), Live: auc(827_000), Standing: &choirv1.Standing{First: true,
+			Backtest: &choirv1.Backtest{Metric: "auc", Value: 837_000}}}}}
+	for _, all := range []bool{false, true} {
+		var screen strings.Builder
+		err := printScreen(&screen, o, true, all)
+		for value, want := range map[string]bool{"0.827": true, "0.837": all, "0.944": all} {
+			if err != nil || strings.Contains(screen.String(), value) != want {
+				t.Errorf("%s, %v:\n%s", value, err, &screen)
+			}
+		}
 	}
 }

@@ -1,0 +1,164 @@
+package metricfmt
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/present/format"
+	"choir.example/internal/reasons"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// unknown is the verdict of a source that has not compared the model with a baseline.
+const unknown scorecard.Verdict = "unknown"
+
+// Headline is one value of a model's quality, beside its baseline on the same rows.
+type Headline struct {
+	Source       string   `json:"source"` // live, backtest or validation
+	Metric       string   `json:"metric,omitempty"`
+	Value        *float64 `json:"value"`
+	Baseline     *float64 `json:"baseline"`
+	BaselineName string   `json:"baseline_name,omitempty"`
+	// Verdict comes from VerdictSource, which is Source unless that cannot judge the release.
+	Verdict       scorecard.Verdict `json:"verdict"`
+	VerdictSource string            `json:"verdict_source"`
+	// See choirv1.Scorecard for the next three fields.
+	AveragePrecision  float64 `json:"average_precision,omitempty"`
+	BaselinePrecision float64 `json:"baseline_precision,omitempty"`
+	OffsetRemoved     bool    `json:"offset_removed,omitempty"`
+	// EarlierRelease is the release that was measured, unless that is the current one.
+	EarlierRelease uint64 `json:"earlier_release,omitempty"`
+
+	title, where string // such as "AUC" and "on public rows"
+	reason, fix  string // the fix is empty unless the verdict calls for a warning
+}
+
+// pickHeadline chooses among a model's results, which are in order of preference. It takes the
+// value of the first, and the verdict of the first that can judge the current release. If either of
+// them does not beat its baseline, it takes both from the latter, so that the value explains the
+// verdict.
+func pickHeadline(results []Headline) *Headline {
+	h, judge := results[0], results[len(results)-1]
+	if i := slices.IndexFunc(results, Headline.canJudge); i >= 0 {
+		judge = results[i]
+	}
+	if h.Verdict == scorecard.NotBetter || judge.Verdict == scorecard.NotBetter {
+		h = judge
+	}
+	h.Verdict, h.VerdictSource, h.reason, h.fix = judge.Verdict, judge.Source, judge.reason, judge.fix
+	return &h
+}
+
+func (h Headline) canJudge() bool {
+	return h.EarlierRelease == 0 && (h.Verdict == scorecard.Better || h.Verdict == scorecard.NotBetter)
+}
+
+// cardResult converts a scorecard. `name` is that of its baseline, and `rows` describes its rows.
+func cardResult(c *choirv1.Scorecard, name, rows string) Headline {
+	h := Headline{Metric: c.Metric, Value: new(float64(c.Model) / 1e6),
+		Baseline: new(float64(c.Baseline) / 1e6), BaselineName: name,
+		Verdict:          cmp.Or(scorecard.Verdict(c.Verdict), unknown),
+		AveragePrecision: float64(c.AveragePrecision) / 1e6, OffsetRemoved: c.OffsetRemoved,
+		BaselinePrecision: float64(c.BaselinePrecision) / 1e6, title: titleOf(c.Metric)}
+	if h.Verdict == scorecard.NotBetter {
+		h.reason, h.fix = reasons.New(reasons.AtBaseline, name, rows).String(), baselineFix
+	}
+	return h
+}
+
+func baselineName(c *choirv1.Scorecard) string {
+	return scorecard.Baseline(c.Strongest).Name(c.Metric)
+}
+
+// figureResult converts a metric, which may be nil, without a baseline.
+func figureResult(f *choirv1.Figure) Headline {
+	return Headline{Metric: f.GetKey(), Value: valueOf(f), Verdict: unknown, title: f.GetTitle()}
+}
+
+// offerBaseline takes the first known baseline, or a later one with a higher value.
+func (h *Headline) offerBaseline(name string, value *float64) {
+	if value != nil && (h.Baseline == nil || *value > *h.Baseline) {
+		h.Baseline, h.BaselineName = value, name
+	}
+}
+
+// latestResult returns the result on later rows at the nodes, or in a masked job's last run.
+func latestResult(m *choirv1.ModelOverview) Headline {
+	source, rows, where := "live", "live rows", "live on "+format.Count(m.LiveNodes, "node")
+	if m.LiveIsValidation {
+		source, rows = "validation", "validation rows in the last run"
+		where = "on " + rows
+	}
+	h := figureResult(m.Live)
+	for _, f := range m.LiveBaselines {
+		h.offerBaseline(f.Title, valueOf(f))
+	}
+	if c := m.LiveScorecard; c != nil {
+		h = cardResult(c, baselineName(c), rows)
+	}
+	h.Source, h.where = source, where
+	if m.LiveRelease > 0 && m.LiveRelease < m.Release {
+		h.EarlierRelease = m.LiveRelease
+		h.where += fmt.Sprintf(", for release %d", m.LiveRelease)
+	}
+	return h
+}
+
+func backtestResult(t *choirv1.Backtest, baskets bool) Headline {
+	rows := format.Count(t.Rows, "later row")
+	if baskets {
+		rows = format.Count(t.Rows, "later basket")
+	}
+	if t.From != "" {
+		rows += " from " + t.From
+	}
+	rows += " (choir try)"
+	h := cardResult(&choirv1.Scorecard{Metric: t.Metric, Model: t.Value, Baseline: t.Baseline,
+		Verdict: t.Verdict, AveragePrecision: t.AveragePrecision,
+		BaselinePrecision: t.BaselinePrecision}, "the best prediction without a model", rows)
+	h.Source, h.where = "backtest", "on "+rows
+	if baskets && h.fix != "" {
+		h.fix = basketsAtBaselineFix
+	} else if !baskets && h.Verdict == unknown {
+		h.where += ", possibly without personalisation"
+	}
+	return h
+}
+
+// Cells returns the metric with its title, the baseline and the source.
+func (h *Headline) Cells() (metric, baseline, source string) {
+	if h.Value == nil {
+		return "", "", ""
+	}
+	if h.Baseline != nil {
+		baseline = format.Metric(*h.Baseline)
+	}
+	source = h.Source
+	if h.EarlierRelease > 0 {
+		source += fmt.Sprintf(", release %d", h.EarlierRelease)
+	}
+	return h.title + " " + format.Metric(*h.Value), baseline, source
+}
+
+// String describes the result in one line, or says why there is none.
+func (h *Headline) String() string {
+	metric, baseline, _ := h.Cells()
+	if metric == "" {
+		return h.reason
+	}
+	text := metric + " " + h.where
+	if h.OffsetRemoved {
+		text += ", without each node's mean error"
+	}
+	if baseline == "" {
+		return text + "; baseline unknown"
+	}
+	text += fmt.Sprintf("; baseline %s (%s)", baseline, h.BaselineName)
+	if h.BaselinePrecision > 0 {
+		text += fmt.Sprintf("; average precision %s, baseline %s", format.Metric(h.AveragePrecision),
+			format.Metric(h.BaselinePrecision))
+	}
+	return text
+}
