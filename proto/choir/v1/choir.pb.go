@@ -20071,7 +20071,7 @@ type ModelOverview struct {
 	LiveBaselines []*Figure `protobuf:"bytes,20,rep,name=live_baselines,json=liveBaselines,proto3" json:"live_baselines,omitempty"`
 	// The comparison with the baselines on later rows. It is absent if no node reports one.
 	LiveScorecard *Scorecard `protobuf:"bytes,21,opt,name=live_scorecard,json=liveScorecard,proto3" json:"live_scorecard,omitempty"`
-	// True if `live` is not live, but a masked job's validation metric from its last run.
+	// True if `live` and `live_scorecard` are a masked job's validation metrics from its last run.
 	LiveIsValidation bool `protobuf:"varint,22,opt,name=live_is_validation,json=liveIsValidation,proto3" json:"live_is_validation,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
