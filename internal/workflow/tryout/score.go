@@ -14,8 +14,8 @@ type (
 
 // scorer scores predictions for the nodes' rows in a data set.
 type scorer struct {
-	scorecard.Scorer
-	data *dataset.Dataset
+	scorecard.Scorer `json:"-"`
+	data             *dataset.Dataset
 }
 
 // newScorer returns the scorer for a model with the column statistics of d.
