@@ -3,6 +3,7 @@ package state
 import (
 	"choir.example/internal/basket"
 	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -14,7 +15,7 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 	e, out := r.Variants[0].Evaluation, &choirv1.Standing{Backtest: r.Backtest.Message()}
 	why := baseline.WhyUnknown(r.MadeUp)
 	if r.IsBaskets() && e.Examples > 0 {
-		out.Metric, out.Baseline, why = baseline.JudgeBaskets(e.Examples, e.Sums)
+		out.Metric, out.Baseline, why = scorecard.JudgeBaskets(e.Examples, e.Sums)
 		out.Baskets = &choirv1.EvaluationSum{Examples: e.Examples, Sums: e.Sums}
 	} else if !r.MadeUp && e.primaryMetric(r.Task()) != task.Unknown {
 		out.Metric, out.Baseline, why = e.Baseline.Judge(r.Task(), e.Figures(r.Task()), e.Examples)

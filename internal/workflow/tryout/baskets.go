@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"runtime"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -87,8 +87,7 @@ func (t *basketTrial) split(r *Result, limit int) error {
 	return nil
 }
 
-// run computes the outcomes. A log gets its test baskets only after training and tuning, because
-// they would age the earlier purchases, and their returns would cancel some.
+// run computes the outcomes.
 func (t *basketTrial) run(ctx context.Context) error {
 	n := len(t.nodes)
 	t.served, t.shared = make([][]basket.Outcome, n), make([][]basket.Outcome, n)
@@ -119,12 +118,15 @@ func (t *basketTrial) run(ctx context.Context) error {
 }
 
 func (t *basketTrial) runNode(i int, l *basket.Log, federated basket.Model) {
-	served, shared := t.tuned(federated, l, t.job.Personalises()), t.tuned(federated, l, false)
-	alone := t.tuned(basket.Fit(l), l, true)
+	serve := func(local bool) *basket.Recommender {
+		return basket.NewRecommender(federated, l, basket.Options{Local: local, Repeats: t.job.Repeats})
+	}
+	served := serve(t.job.Personalises())
 	t.validation[i] = served.Validate()
-	t.fill(l, t.nodes[i].testRecords, t.customerOf, basket.Validate)
-	t.served[i], t.shared[i] = served.Test(math.MaxInt), shared.Test(math.MaxInt)
-	t.alone[i] = alone.Test(math.MaxInt)
+	addTests := func() { t.fill(l, t.nodes[i].testRecords, t.customerOf, basket.Validate) }
+	all := scorecard.ScoreBaskets(addTests, served, serve(false),
+		scorecard.LocalRecommender(l, t.job.Repeats))
+	t.served[i], t.shared[i], t.alone[i] = all[0], all[1], all[2]
 }
 
 // runPooled uses one log for all nodes. It keeps their customers apart, because each shop may
@@ -143,11 +145,11 @@ func (t *basketTrial) runPooled() {
 	for i, n := range t.nodes {
 		t.fill(l, n.trainVal, customerAt(i), basket.Train)
 	}
-	pooled := t.tuned(basket.Fit(l), l, true)
-	for i, n := range t.nodes {
-		t.fill(l, n.testRecords, customerAt(i), basket.Validate)
-	}
-	t.central = pooled.Test(math.MaxInt)
+	t.central = scorecard.ScoreBaskets(func() {
+		for i, n := range t.nodes {
+			t.fill(l, n.testRecords, customerAt(i), basket.Validate)
+		}
+	}, scorecard.LocalRecommender(l, t.job.Repeats))[0]
 }
 
 // fill adds baskets to a log. Sampled test baskets become Test rows, and others get the given use.
@@ -161,10 +163,4 @@ func (t *basketTrial) fill(
 			t.add(l, b, customer(b), use)
 		}
 	}
-}
-
-func (t *basketTrial) tuned(m basket.Model, l *basket.Log, local bool) *basket.Recommender {
-	r := basket.NewRecommender(m, l, basket.Options{Local: local, Repeats: t.job.Repeats})
-	r.Tune()
-	return r
 }

@@ -54,7 +54,7 @@ func TestFederationFindsNewItems(t *testing.T) {
 		whole.Baskets != 200 || r.Slices[2].Baskets != 0 {
 		t.Errorf("an order or a customer was divided: %s", jsonOf(t, r))
 	}
-	if !unseen.wins() || unseen.Local.Primary() > .4 || whole.Baseline != buyAgain ||
+	if !unseen.wins() || unseen.Local.Primary() > .4 || whole.Baseline != "buy-again" ||
 		min(unseen.Federated.Primary(), unseen.Shared.Primary(), unseen.Pooled.Primary()) < .6 ||
 		whole.Shared.Primary() == whole.Federated.Primary() {
 		t.Error(jsonOf(t, r.Slices))

@@ -50,7 +50,7 @@ func TestBasketVerdicts(t *testing.T) {
 
 func TestRepeatedBasketsDoNotNarrowTheInterval(t *testing.T) {
 	interval := func(times int) string {
-		return basketSlices()[0].gain(slices.Repeat(outcomes(10, .35, 0, .2), times),
+		return scorecard.BasketSlices(nil)[0].Compare(slices.Repeat(outcomes(10, .35, 0, .2), times),
 			slices.Repeat(outcomes(10, .3, 0, 0), times), scorecard.Confidence).Interval()
 	}
 	// The margin is t(9) · 0.2/√9 = 0.151.
@@ -63,5 +63,20 @@ func TestThreeSlicesReadAsAList(t *testing.T) {
 	r := &Result{Slices: []*Slice{{Title: "a"}, {Title: "b"}, {Title: "c"}}}
 	if got := r.slicesThat(func(*Slice) bool { return true }); got != "for a, for b, and for c" {
 		t.Error(got)
+	}
+}
+
+func TestBasketsGetTheVerdictOfARelease(t *testing.T) {
+	for _, c := range []struct {
+		customers int
+		whole     float64
+		want      scorecard.Verdict
+	}{{400, .3, scorecard.Better}, {400, .2, scorecard.NotBetter}, {49, .9, scorecard.TooFewRows}} {
+		r, served := &Result{}, [][]basket.Outcome{outcomes(c.customers, c.whole, .2, .02)}
+		r.compareBaskets(&basketTrial{trial: trial{nodes: make([]node, 1)}, served: served,
+			alone: served})
+		if r.AgainstBaseline != c.want {
+			t.Errorf("%+v: got %q", c, r.AgainstBaseline)
+		}
 	}
 }

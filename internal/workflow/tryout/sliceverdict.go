@@ -2,6 +2,7 @@ package tryout
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"choir.example/internal/basket"
@@ -29,7 +30,11 @@ func (r *Result) slicesThat(is func(*Slice) bool) string {
 // or returns "".
 func (r *Result) losses() string {
 	var each []string
-	for _, rival := range []string{localTraining, buyAgain, popularity} {
+	rivals := []string{localTraining}
+	for _, b := range slices.Backward(scorecard.BasketBaselines()) {
+		rivals = append(rivals, b.Name)
+	}
+	for _, rival := range rivals {
 		where := r.slicesThat(func(s *Slice) bool { return s.rival == rival && s.Gain.ClearlyBelow() })
 		if where != "" {
 			each = append(each, "than "+rival+" "+where)
@@ -83,7 +88,7 @@ func against(g *Gain, rival string) string {
 
 // SliceNotes returns sentences that explain the table of slices.
 func (r *Result) SliceNotes() []string {
-	if r.Slices[0].Name == receiptRest {
+	if r.Slices[0].Name == scorecard.Receipts {
 		return []string{
 			"The models see half of each test receipt's items, and predict the rest.",
 			"Popularity lists recent best sellers. Gains have 95 % confidence intervals.",

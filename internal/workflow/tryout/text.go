@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 )
 
@@ -18,7 +19,7 @@ func (r *Result) Summary() string {
 		dealt = "assigned by file"
 	} else if r.NodesBy != "" {
 		dealt = "assigned by " + r.NodesBy
-	} else if r.Slices != nil && r.Slices[0].Name != receiptRest {
+	} else if r.Slices != nil && r.Slices[0].Name != scorecard.Receipts {
 		dealt = "assigned at random by customer"
 	}
 	if r.Slices != nil {
@@ -104,7 +105,7 @@ func (r *Result) Title() string {
 	if r.task.Figures()[0].Lower {
 		return r.metricTitle() + " on the test rows (lower is better)"
 	}
-	if r.Slices != nil && r.Slices[0].Name != receiptRest {
+	if r.Slices != nil && r.Slices[0].Name != scorecard.Receipts {
 		return r.metricTitle() + " of the next basket (higher is better)"
 	}
 	if r.Metric == "auc" && r.Release == nil {

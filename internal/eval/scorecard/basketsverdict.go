@@ -1,0 +1,67 @@
+package scorecard
+
+import (
+	"choir.example/internal/basket"
+	"choir.example/internal/eval"
+	"choir.example/internal/present/format"
+	"choir.example/internal/reasons"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// minBaskets is the number of baskets that a slice needs to affect a verdict.
+const minBaskets = 50
+
+// JudgeBaskets compares a recommender with its baselines, given the totals of basket.Sum. `base` is
+// popularity on whole baskets. `why` is nil if the model beats popularity on some slice, and is not
+// clearly below a baseline on any. It need not beat buy-again, which is often the best prediction
+// of a whole basket but cannot recommend new items.
+func JudgeBaskets(baskets int64, sums []int64) (own, base *choirv1.Figure, why *reasons.Reason) {
+	var s [basket.SumsLen]int64
+	copy(s[:], sums)
+	mean := func(sum int64) *choirv1.Figure {
+		f := BasketFigures()[0]
+		return &choirv1.Figure{Key: f.Key, Title: f.Title,
+			Millionths: (sum + baskets/2) / max(baskets, 1)}
+	}
+	own, base = mean(s[basket.SumServed]), mean(s[basket.SumPopular])
+	size := format.Count(baskets, "basket")
+	if baskets < minBaskets {
+		return own, base, reasons.New(reasons.TooFewEvaluated, size, minBaskets)
+	}
+	why = reasons.New(reasons.AtBaseline, Popularity.phrase, size)
+	for _, slice := range BasketSlices(nil) {
+		count, served := baskets*basket.SumUnit, s[slice.sum]
+		if slice.sum != basket.SumServed {
+			count = s[slice.sum-1]
+		}
+		for i, b := range slice.Baselines {
+			other := s[slice.sum+1+i]
+			if leads(other, served, count, 2) {
+				return own, base, reasons.New(reasons.BelowBaseline, b.phrase, slice.phrase)
+			}
+			if b == Popularity && leads(served, other, count, 1) {
+				why = nil
+			}
+		}
+	}
+	return own, base, why
+}
+
+// BasketVerdict applies JudgeBaskets to the outcomes of all nodes.
+func BasketVerdict(served []basket.Outcome) Verdict {
+	e := basket.Sum(served)
+	switch _, _, why := JudgeBaskets(e.Examples, e.Sums); {
+	case e.Examples < minBaskets:
+		return TooFewRows
+	case why != nil:
+		return NotBetter
+	}
+	return Better
+}
+
+// leads reports whether the mean a/count exceeds b/count by a tenth, and by z standard errors of a
+// proportion. That error is an upper bound for a mean NDCG, so z can be small.
+func leads(a, b, count int64, z float64) bool {
+	x, y, n := float64(a)/float64(count), float64(b)/float64(count), float64(count)/basket.SumUnit
+	return n >= minBaskets && x-y > max(y/10, z*eval.ProportionStdErr((x+y)/2, n))
+}
