@@ -12,6 +12,7 @@ import (
 
 	"choir.example/internal/data/validate"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/predict/personal"
 	"choir.example/node/inference"
 )
 
@@ -103,7 +104,22 @@ func (n *Node) Handler() http.Handler {
 	if n.server != nil {
 		mux.Handle("/", n.server.Handler())
 	}
-	return mux
+	return inProcessHandler{mux, n}
+}
+
+// inProcessHandler also gives a replay the personal models of its own nodes. No route serves them.
+type inProcessHandler struct {
+	*http.ServeMux
+	node *Node
+}
+
+// PersonalModel returns the personal model that the node's prediction server uses, or nil.
+func (h inProcessHandler) PersonalModel(name string) *personal.Model {
+	release, _ := h.node.server.Model(name)
+	if release == nil {
+		return nil
+	}
+	return h.node.adapter.Of(release)
 }
 
 func (n *Node) runningStatus() (*Status, error) {

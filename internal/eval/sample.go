@@ -46,15 +46,6 @@ func (s Sample) meanBelowZero(z float64) bool {
 	return studentTail(math.Sqrt((n-1)*between/within), n-1) < normalTail(z)
 }
 
-// Mean returns the arithmetic mean, or NaN if there are no values.
-func Mean(values []float64) float64 {
-	sum := 0.0
-	for _, x := range values {
-		sum += x
-	}
-	return sum / float64(len(values))
-}
-
 // MeanStdDev returns the mean and the population standard deviation.
 func MeanStdDev(values []float64) (mean, stdDev float64) {
 	n, variance := float64(len(values)), 0.0

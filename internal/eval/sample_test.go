@@ -24,7 +24,6 @@ func TestSummaries(t *testing.T) {
 	values := []float64{9, 4, 2, 4, 5, 7, 4, 5}
 	mean, stdDev := MeanStdDev(values)
 	for name, c := range map[string]struct{ got, want float64 }{
-		"Mean":           {Mean(values), 5},
 		"mean":           {mean, 5},
 		"deviation":      {stdDev, 2},
 		"median":         {Quantile(values, .5), 4.5},

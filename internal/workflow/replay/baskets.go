@@ -73,7 +73,6 @@ func (o *orders) add(t *table, rows []Row) ([]basket.Later, error) {
 
 // scoreBaskets scores the predictions for the baskets in the rows that a node is about to receive.
 func (p *Player) scoreBaskets(ctx context.Context, node int, rows []Row, into *Scores) error {
-	into.Rows += len(rows)
 	baskets, err := p.orders[node].add(p.table, rows)
 	if err != nil || len(baskets) == 0 {
 		return err

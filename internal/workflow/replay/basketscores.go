@@ -2,11 +2,10 @@ package replay
 
 import (
 	"fmt"
-	"slices"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
-	"choir.example/model/task"
 )
 
 // BasketCounts holds the numbers of baskets that a basket recommender's metrics are means over.
@@ -22,15 +21,24 @@ func (c *BasketCounts) String() string {
 		"history (at most %d baskets)", format.Count(c.All, "basket"), c.New, c.Short, basket.ShortHistory)
 }
 
-// basketMetrics lists the metrics to report. Package task has their formulas.
-var basketMetrics = []metric{{key: "ndcg@10", title: "NDCG@10"},
-	{key: "new_ndcg@10", title: "new items"}, {key: "short_ndcg@10", title: "short history"},
-	{key: "hr@10", title: "HR@10"}}
+// compareBaskets is Player.scoreRows for a basket recommender. The gain is that on the first slice.
+func (r *Result) compareBaskets(all []scorecard.Slice) {
+	for _, p := range r.Periods {
+		p.summariseBaskets()
+		r.servedBaskets = append(r.servedBaskets, p.servedBaskets...)
+		r.firstBaskets = append(r.firstBaskets, p.firstBaskets...)
+	}
+	r.summariseBaskets()
+	served, strongest := r.servedBaskets, all[0].Strongest(r.servedBaskets)
+	r.metrics, r.BaselineName = scorecard.BasketFigures(), strongest.Name
+	r.GainOverBaseline = all[0].Compare(served, strongest.Of(served), scorecard.JointConfidence(all))
+	r.compared, r.AgainstBaseline = r.metrics[0], scorecard.BasketVerdict(served)
+}
 
 func (s *Scores) summariseBaskets() {
-	popular, buyAgain := basket.Baselines(s.servedBaskets)
 	s.Served, s.First = meansOf(s.servedBaskets), meansOf(s.firstBaskets)
-	s.Baseline, s.BuyAgain, s.Baskets = meansOf(popular), meansOf(buyAgain), &BasketCounts{}
+	s.Baseline = meansOf(scorecard.Popularity.Of(s.servedBaskets))
+	s.BuyAgain, s.Baskets = meansOf(scorecard.BuyAgain.Of(s.servedBaskets)), &BasketCounts{}
 	if e := basket.Sum(s.servedBaskets); e.Examples > 0 {
 		*s.Baskets = BasketCounts{e.Examples, e.Sums[basket.SumNew] / basket.SumUnit,
 			e.Sums[basket.SumShort] / basket.SumUnit}
@@ -38,13 +46,5 @@ func (s *Scores) summariseBaskets() {
 }
 
 func meansOf(outcomes []basket.Outcome) Metrics {
-	means, baskets := Metrics{}, task.ByKind(basket.Kind)
-	for i, millionths := range task.Values(baskets, new(basket.Sum(outcomes))) {
-		key := baskets.Figures()[i].Key
-		reported := slices.ContainsFunc(basketMetrics, func(m metric) bool { return m.key == key })
-		if reported && millionths != task.Unknown {
-			means[key] = float64(millionths) / 1e6
-		}
-	}
-	return means
+	return selectMetrics(scorecard.CombineBaskets(outcomes), scorecard.BasketFigures())
 }

@@ -20,12 +20,8 @@ func TestMeanRatioByHand(t *testing.T) {
 		{schemas.Boolean, []string{"FALSE", "FALSE"}, [2]float64{.2, .05}, 0, false},
 		{schemas.Numeric, []string{"1", "9"}, [2]float64{4, 7}, 1.1, false},
 	} {
-		s, r := &scorer{kind: c.kind, positive: "TRUE", calibration: true}, Result{Periods: []*Period{{}}}
-		predictions := []prediction{{values: c.predictions[:1]}, {values: c.predictions[1:]}}
-		s.observe(c.labels)
-		r.add(s, make([]query, 2), c.labels, predictions, predictions)
-		r.summarise(s)
-		r.metrics = s.reported()
+		r := grade(t, c.kind, true, served{1, 0, c.labels[0], number(c.predictions[0])},
+			served{1, 1, c.labels[1], number(c.predictions[1])})
 		got, known := r.Served["mean_ratio"]
 		if known != (c.want > 0) || math.Abs(got-c.want) > 1e-9 {
 			t.Errorf("%v: %v, want %v", c.labels, r.Served, c.want)

@@ -3,11 +3,11 @@ package replay
 import (
 	"math"
 	"strconv"
-	"strings"
 	"time"
 
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 )
 
 // A shop stores its rows as they happen, but a replay's node receives them only when their period
@@ -34,13 +34,7 @@ func (f *features) add(t *table, queries []query) error {
 	if f == nil {
 		return nil
 	}
-	rows, err := f.job.ReadInputs(len(queries), func(yield func(string, *schemas.Values) bool) {
-		for _, input := range t.inputs(queries) {
-			if !yield(input.Name, &schemas.Values{Mixed: input.Data}) {
-				return
-			}
-		}
-	}, func(string, int, string, string) {}, &schemas.RowBuffer{})
+	rows, err := t.read(f.job, queries)
 	if err != nil {
 		return err
 	}
@@ -55,6 +49,9 @@ func (f *features) add(t *table, queries []query) error {
 	for i, row := range rows {
 		f.recipe.Fill(f.index, row)
 		queries[i].features = f.recipe.Features(row)
+		if scorecard.IsSeries(f.job) {
+			queries[i].naive = new(f.recipe.Naive(f.index, row))
+		}
 	}
 	return nil
 }
@@ -67,9 +64,6 @@ func (q query) feature(k int) any {
 	return strconv.FormatFloat(q.features[k], 'g', -1, 64)
 }
 
-// movingAverage returns the mean label of the last seven known steps of the first entity, or NaN.
-func (q query) movingAverage() float64 { return q.features[0] }
-
 // arrivalDelay returns how long a row stays away from its node. A model must not train on the rows
 // between a forecast and its time.
 func arrivalDelay(s *schemas.Schema) time.Duration {
@@ -78,13 +72,4 @@ func arrivalDelay(s *schemas.Schema) time.Duration {
 	}
 	horizon, step := schemas.HorizonAndStep(s.History)
 	return schemas.LabelDelay(s) + horizon - step
-}
-
-// entityOf returns the id of a row's first entity. Its rows belong on one node.
-func (t *table) entityOf(r Row) string {
-	var id []string
-	for _, column := range t.entity {
-		id = append(id, r[column])
-	}
-	return strings.Join(id, "\x00")
 }

@@ -2,12 +2,14 @@ package replay
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 )
@@ -46,7 +48,9 @@ func TestReplayOfAForecast(t *testing.T) {
 		r, err := Run(testseed.Context(t), readSales(t, schema, 60, 50, "40d"), Config{Job: job})
 		must(t, err)
 		served, first, baseline := r.Served["rmse"], r.First["rmse"], r.Baseline["rmse"]
-		if min(served, first) < 0.9 || max(served, first) > baseline || baseline > 2 {
+		// The strongest baseline is the last value. The mean of seven has an RMSE of √(20/7).
+		if min(served, first) < 0.9 || max(served, first) > math.Sqrt(20./7) ||
+			math.Abs(baseline-1) > .1 || r.AgainstBaseline != scorecard.NotBetter {
 			t.Errorf("RMSE: served %.2f, first model %.2f, moving average %.2f", served, first, baseline)
 		}
 	})

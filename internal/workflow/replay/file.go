@@ -73,8 +73,10 @@ type timedRow struct {
 
 // Read reads a whole file into memory and divides its rows into periods and nodes.
 func Read(s Source) (*File, error) {
-	if _, err := newScorer(s.Schema); err != nil {
-		return nil, err
+	if label := s.Schema.LabelColumn(); label.Kind == schemas.ID && historyColumn(s.Schema) == nil {
+		return nil, usererr.WithHint(fmt.Errorf("label %s contains ids, but the schema has no history "+
+			"column for it", label.Name), "add a column of kind sequence, with of: "+label.Name+
+			" and with by: set to the customer column")
 	}
 	s.Schema = schemas.WithoutHistoryColumns(s.Schema)
 	s.Time = cmp.Or(s.Time, timeColumn(s.Schema))
@@ -157,7 +159,7 @@ func (f *File) read() (rows []timedRow, dates bool, err error) {
 					"2026-03-14")
 		}
 		if s.NodesBy == "" && f.table.entity != nil {
-			d.group = f.table.entityOf(r)
+			d.group = r.join(f.table.entity)
 		} else if by >= 0 {
 			d.group = r[by]
 		}
@@ -259,16 +261,17 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 		n = min(n, len(groups))
 	case len(groups) < 2:
 		rng := rand.New(rand.NewPCG(s.Seed, 0))
-		column, nodeOf := f.table.groupColumn(), map[string]int{}
+		nodeOf := map[string]int{}
 		for i, r := range rows {
 			nodes[i] = rng.IntN(n)
-			if column < 0 || r.Row[column] == "" {
+			group := r.join(f.table.group)
+			if group == "" {
 				continue
 			}
-			if first, known := nodeOf[r.Row[column]]; known {
+			if first, known := nodeOf[group]; known {
 				nodes[i] = first
 			}
-			nodeOf[r.Row[column]] = nodes[i]
+			nodeOf[group] = nodes[i]
 		}
 	}
 	for i := range nodes {
@@ -302,14 +305,15 @@ func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 				return errTooManyPeriods
 			}
 			f.periods = append(f.periods, Batch{Name: f.calendar.name(index),
-				x: f.calendar.chartX(index), Rows: make([][]Row, len(f.nodes))})
+				x: f.calendar.chartX(index), Rows: make([][]Row, len(f.nodes)),
+				times: make([][]float64, len(f.nodes))})
 			indexes = append(indexes, index)
 			if index < from {
 				f.first++
 			}
 		}
-		own := &f.periods[len(f.periods)-1].Rows[nodes[i]]
-		*own = append(*own, r.Row)
+		b, node := f.periods[len(f.periods)-1], nodes[i]
+		b.Rows[node], b.times[node] = append(b.Rows[node], r.Row), append(b.times[node], r.time)
 	}
 	f.delayArrivals(rows, nodes, indexes)
 	if f.source.From == "" {

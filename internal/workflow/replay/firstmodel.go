@@ -5,18 +5,28 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/personal"
+	"choir.example/internal/predict/predictor"
+	"choir.example/internal/textencoder"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/predict"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// firstModel is the job's first release: the model that the nodes would serve if the job never
-// retrained.
+// firstModel is what the nodes would serve if nothing were ever retrained: the job's first release,
+// and each node's first personal model.
 type firstModel struct {
-	*predict.Release
-	model   *model.Model
-	repeats bool // the model also recommends items that a customer already has
+	release  *predictor.Release
+	model    *model.Model
+	personal []*personal.Model // by node; nil for a node without one
+	encoders vectors.Set
+	repeats  bool // the model also recommends items that a customer already has
+}
+
+// personalModels is implemented by the in-process handler of a node.
+type personalModels interface {
+	PersonalModel(name string) *personal.Model
 }
 
 // loadFirstModel downloads and loads the variant of the given release that nodes serve.
@@ -40,43 +50,51 @@ func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel
 	if err != nil {
 		return nil, err
 	}
-	if file, err = safetensors.Attach(file, f.encoders); err != nil {
+	if m, err = m.Native(); err != nil {
 		return nil, err
 	}
-	release, err := predict.Load(file)
-	if err != nil {
-		return nil, err
+	first := &firstModel{model: m, repeats: m.Network.Repeats(), encoders: vectors.Set{}}
+	for digest, file := range f.encoders {
+		if first.encoders[digest], err = textencoder.Open(file); err != nil {
+			return nil, err
+		}
 	}
-	return &firstModel{release, m, m.Network.Repeats()}, nil
+	for _, member := range f.Members {
+		var own *personal.Model
+		if !member.offline {
+			own = f.Node(member.Name).Handler().(personalModels).PersonalModel(f.job.Spec.Model)
+		}
+		first.personal = append(first.personal, own)
+	}
+	first.release, err = predictor.New(m)
+	return first, err
 }
 
-func (m *firstModel) predict(t *table, queries []query) ([]prediction, error) {
-	predictions := make([]prediction, len(queries))
-	for k, q := range queries {
-		values, options := map[string]any{}, predict.Options{}
-		for i, name := range t.columns {
-			if q.Row[i] != "" && slices.Contains(m.Inputs, name) {
-				values[name] = q.Row[i]
-			}
-		}
-		for i, name := range t.features {
-			values[name] = q.feature(i)
-		}
-		if t.history != nil {
-			values[t.history.Name] = q.history(t)
-		}
-		if t.history != nil && !m.repeats {
-			options.Filter = &predict.Filter{Exclude: q.purchases()}
-		}
-		a, err := m.Predict(values, options)
-		if err != nil {
-			return nil, fmt.Errorf("predict with the first model: %w", err)
-		}
-		for _, o := range a.Outputs {
-			if isScoredOutput(o.Name) {
-				predictions[k] = prediction{o.Numbers, m.Labels, o.Texts}
-			}
+func (m *firstModel) predict(t *table, node int, q query) (p prediction, _ error) {
+	schema := m.model.Schema
+	rows, err := t.read(schema, []query{q})
+	if err != nil {
+		return p, err
+	}
+	if _, err := m.encoders.EncodeRows(schema, rows); err != nil {
+		return p, err
+	}
+	request := predictor.Request{Features: make([]float32, m.model.Network.Inputs())}
+	m.model.Statistics.RowFeatures(rows, request.Features)
+	if own := m.personal[node]; own != nil {
+		request.Adjust = func(outputs []float32) { own.Adjust(rows, outputs) }
+	}
+	if t.history != nil && !m.repeats {
+		request.Exclude = predictor.EncodeItems(q.purchases())
+	}
+	outputs, err := m.release.Predict(request, &predictor.Warnings{}, new([]float32))
+	for _, o := range outputs {
+		if isScoredOutput(o.Name) {
+			p = prediction{o.Numbers, o.Texts}
 		}
 	}
-	return predictions, nil
+	if label := schema.LabelColumn(); label.Kind == schemas.Category {
+		p.names = label.Categories
+	}
+	return p, err
 }

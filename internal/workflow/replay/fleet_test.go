@@ -47,9 +47,14 @@ func TestThreeCoordinatorsReplayLikeOneThoughLeadersChange(t *testing.T) {
 			if coordinators > 1 {
 				must(t, p.Restart(victim)) // fails if the coordinator was not killed
 			}
+			scored.Activity = night
+		}
+		r, err := p.result(f, Config{})
+		must(t, err)
+		for _, scored := range r.Periods {
 			periods = append(periods, Period{
 				Scores:   Scores{Served: scored.Served, First: scored.First},
-				Activity: Activity{Runs: night.Runs, Release: night.Release, Failed: night.Failed}})
+				Activity: Activity{Runs: scored.Runs, Release: scored.Release, Failed: scored.Failed}})
 		}
 		return periods
 	}

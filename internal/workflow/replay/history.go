@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 )
 
@@ -13,10 +14,11 @@ import (
 // already know about them.
 type query struct {
 	Row
-	features []float64 // nil without history features
-	customer *customer // nil unless the label is an item
-	before   int       // number of the customer's purchases before this one
-	stored   int       // number of the customer's earlier purchases that the node has imported
+	features []float64      // nil without history features
+	naive    *history.Naive // nil unless the rows are time series
+	customer *customer      // nil unless the label is an item
+	before   int            // number of the customer's purchases before this one
+	stored   int            // number of the customer's earlier purchases that the node has imported
 }
 
 // customer holds the purchases of one customer on one node.

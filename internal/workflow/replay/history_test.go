@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 )
@@ -74,7 +75,7 @@ func TestWhatACustomerHasIsOfferedOnlyWithRepeats(t *testing.T) {
 			r := replayPurchases(t, rows.String(), "1", "recommend: counts\n"+keys, true)
 			// All items are equally popular, so the baseline recommends the first ten that it is
 			// allowed to.
-			trivial := map[int]float64{1: 1, 0: 11. / 21}[repeated]
+			trivial := map[int]float64{1: 1, 0: scorecard.Round(11. / 21)}[repeated]
 			if r.FirstRows != 400 || r.Rows != 21 || r.Repeated != repeated ||
 				r.Served["hr@10"] < .9 || r.Served["ndcg@10"] != r.First["ndcg@10"] ||
 				math.Abs(r.Baseline["hr@10"]-trivial) > 1e-9 {

@@ -125,7 +125,7 @@ func (f *Fleet) decodeValues(
 			"per row and class", len(numbers), rows)
 	}
 	for own := range slices.Chunk(numbers, max(len(labels), 1)) {
-		predictions = append(predictions, prediction{values: own, classes: labels})
+		predictions = append(predictions, prediction{values: own, names: labels})
 	}
 	return predictions, nil
 }
@@ -161,7 +161,7 @@ func (r *inferResponse) recommendations(
 			own = slices.DeleteFunc(own, queries[len(predictions)].boughtThisPeriod)
 		}
 		top := slices.Clone(own[:min(len(own), topK)])
-		predictions = append(predictions, prediction{items: top})
+		predictions = append(predictions, prediction{names: top})
 	}
 	return predictions, nil
 }

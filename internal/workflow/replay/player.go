@@ -12,36 +12,33 @@ import (
 
 // Batch holds the rows of one period.
 type Batch struct {
-	Name string
-	x    float64 // x coordinate in charts
-	Rows [][]Row // indexed by node; oldest row first
+	Name  string
+	x     float64     // x coordinate in charts
+	Rows  [][]Row     // indexed by node; oldest row first
+	times [][]float64 // parallel to Rows, if they come from a File
 	// matured holds the rows whose label delay ends in this period. It is nil without a delay.
 	matured [][]Row
 }
 
 // Player replays historical rows on a Fleet, one time period after another. It records the
-// prediction scores for each period.
+// predictions for each period.
 type Player struct {
 	*Fleet
-	scorer   *scorer
 	first    *firstModel
 	firstRun Activity // the job's first run
 	periods  []*Period
 	orders   []*orders // by node; nil unless the model is a basket recommender
+	// calibration adds the ratio of the mean prediction to the mean label to the metrics.
+	calibration bool
 }
 
 // NewPlayer starts a fleet with the named nodes. The caller must close the player.
 func NewPlayer(
 	ctx context.Context, schema *schemas.Schema, nodes []string, c Config,
-) (*Player, error) {
-	s, err := newScorer(schema)
-	if err != nil {
-		return nil, err
-	}
-	s.calibration = jobspec.Declare(c.Job.Spec).Privacy.Protects() && eval.HasMeanRatio(schema)
-	s.baskets = c.trainsBaskets()
-	p := &Player{scorer: s}
-	if s.baskets {
+) (_ *Player, err error) {
+	p := &Player{
+		calibration: jobspec.Declare(c.Job.Spec).Privacy.Protects() && eval.HasMeanRatio(schema)}
+	if c.trainsBaskets() {
 		for range nodes {
 			p.orders = append(p.orders, newOrders(schema))
 		}
@@ -62,8 +59,7 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 			if err := p.deliver(ctx, node, batch); err != nil {
 				return err
 			}
-			p.scorer.observe(p.table.labels(batch.arriving(node)))
-			if p.scorer.baskets {
+			if p.orders != nil {
 				_, err = p.orders[node].add(p.table, rows)
 			} else {
 				_, err = p.Members[node].queries(p.table, rows)
@@ -79,21 +75,18 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 	if p.firstRun.Release == 0 {
 		return fmt.Errorf("%w: %s", ErrNoRelease, p.firstRun.Reason)
 	}
-	if p.first, err = p.loadFirstModel(ctx, p.firstRun.Release); err != nil {
-		return err
-	}
-	p.scorer.repeats = p.first.repeats
-	return nil
+	p.first, err = p.loadFirstModel(ctx, p.firstRun.Release)
+	return err
 }
 
-// Play replays one period. It requests predictions for the period's rows, evaluates them against
-// the labels, and then delivers the rows to the nodes. If feedback is true, the labels are sent as
+// Play replays one period. It requests and records predictions for the period's rows,
+// and then delivers the rows to the nodes. If feedback is true, the labels are sent as
 // feedback on those predictions. Otherwise the rows are imported.
 func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period, error) {
-	scored := &Period{Name: batch.Name, x: batch.x}
-	var arrived []string
+	scored := &Period{Name: batch.Name, x: batch.x, answers: make([][]*answer, len(batch.Rows))}
 	for node, rows := range batch.Rows {
-		pending, err := p.score(ctx, node, rows, feedback, &scored.Scores)
+		scored.Rows += len(rows)
+		pending, err := p.record(ctx, node, batch, feedback, scored)
 		if err != nil {
 			return nil, err
 		}
@@ -105,21 +98,19 @@ func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period,
 		if err != nil {
 			return nil, err
 		}
-		arrived = append(arrived, p.table.labels(batch.arriving(node))...)
 	}
-	p.scorer.observe(arrived)
-	scored.summarise(p.scorer)
 	p.periods = append(p.periods, scored)
 	return scored, nil
 }
 
-// score scores the predictions for the rows that a node is about to receive. If feedback is true,
+// record records the predictions for the rows that a node is about to receive. If feedback is true,
 // its result is the feedback that delivers those rows.
-func (p *Player) score(
-	ctx context.Context, node int, rows []Row, feedback bool, into *Scores,
+func (p *Player) record(
+	ctx context.Context, node int, batch Batch, feedback bool, into *Period,
 ) ([]pendingFeedback, error) {
-	if p.scorer.baskets {
-		if err := p.scoreBaskets(ctx, node, rows, into); err != nil || !feedback {
+	rows := batch.Rows[node]
+	if p.orders != nil {
+		if err := p.scoreBaskets(ctx, node, rows, &into.Scores); err != nil || !feedback {
 			return nil, err
 		}
 	}
@@ -128,13 +119,24 @@ func (p *Player) score(
 		return nil, err
 	}
 	served, pending, err := p.predict(ctx, node, queries, p.first.repeats)
-	if err != nil || p.scorer.baskets { // its predictions for single rows only carry the feedback
+	if err != nil || p.orders != nil { // its predictions for single rows only carry the feedback
 		return pending, err
 	}
-	first, err := p.first.predict(p.table, queries)
-	if err != nil {
-		return nil, err
+	for i, q := range queries {
+		if q.customer != nil && !p.first.repeats && q.hasBought(q.Row[p.table.label]) {
+			into.Repeated++
+			continue
+		}
+		first, err := p.first.predict(p.table, node, q)
+		if err != nil {
+			return nil, fmt.Errorf("predict with the first model: %w", err)
+		}
+		q.features = nil // frees the memory
+		a := &answer{query: q, by: [models]prediction{served[i], first}}
+		if batch.times != nil {
+			a.time = batch.times[node][i]
+		}
+		into.answers[node] = append(into.answers[node], a)
 	}
-	into.add(p.scorer, queries, p.table.labels(rows), served, first)
 	return pending, nil
 }

@@ -37,7 +37,7 @@ type Config struct {
 	Feedback     bool
 	Coordinators int           // number of coordinators; 0 means 1
 	Log          *slog.Logger  // logger for nodes and coordinators; may be nil
-	Progress     func(*Period) // called after each scored period; may be nil
+	Progress     func(*Period) // called after each period, before it has metrics; may be nil
 
 	// OnUpload is called before a node sends an update, and the node waits until it returns. It may
 	// be nil.
@@ -82,5 +82,5 @@ func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
 			c.Progress(scored)
 		}
 	}
-	return p.result(f, c), nil
+	return p.result(f, c)
 }

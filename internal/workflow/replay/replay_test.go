@@ -174,8 +174,9 @@ func TestPersonalAnswersAreScored(t *testing.T) {
 		must(t, err)
 		r, err := Run(testseed.Context(t), f, Config{Job: job})
 		must(t, err)
+		expectMetrics(t, r.Periods[0].First, r.Periods[0].Served)
 		for _, p := range r.Periods {
-			if p.Served["auc"] < .95 || p.First["auc"] > .65 {
+			if p.Served["auc"] < .95 || p.First["auc"] < .95 {
 				t.Errorf("day %s has %v, and %v with the first model", p.Name, p.Served, p.First)
 			}
 		}

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/plot"
+	"choir.example/model/task"
 )
 
 // Summary describes in one line how the rows were replayed.
@@ -25,15 +27,25 @@ func (r *Result) Summary() string {
 		format.Count(r.Nodes, "node"))
 }
 
-// BaselineDescription describes what the baseline predicts.
-func (r *Result) BaselineDescription() string {
-	if r.Baskets != nil {
-		return "recent best sellers (popularity), or the customer's own purchases (buy-again)"
+// Verdict says whether the served model beats the strongest baseline, and names that baseline.
+func (r *Result) Verdict() string {
+	g, better := r.GainOverBaseline, r.AgainstBaseline == scorecard.Better
+	text := "is not significantly better than the baseline"
+	switch {
+	case r.AgainstBaseline == scorecard.TooFewRows:
+		return "There are too few rows to compare the served model with the baseline (" +
+			r.BaselineName + ")."
+	case r.Baskets != nil && better:
+		text = "beats popularity, and is not clearly worse than a baseline"
+	case r.Baskets != nil:
+		text = "does not beat popularity, or is clearly worse than a baseline"
+	case better:
+		text = "is better than the baseline"
+	case g.ClearlyBelow():
+		text = "is worse than the baseline"
 	}
-	if r.kind == schemas.ID {
-		return "the most popular items so far"
-	}
-	return "the mean of all earlier labels"
+	return fmt.Sprintf("The served model %s.\nIts gain in %s over %s is %v (95 %% confidence "+
+		"interval %s).", text, r.compared.Title, r.BaselineName, g, g.Interval())
 }
 
 // UnscoredNote returns a note on the number of rows that were not scored, or "" if all were scored.
@@ -71,7 +83,7 @@ func (r *Result) Failures() (lines []string) {
 // CalibrationWarning returns a warning if the predictions served for a private job are too high or
 // too low on average, and otherwise "".
 func (r *Result) CalibrationWarning() string {
-	if x, known := r.Served[ratio.key]; known {
+	if x, known := r.Served[eval.MeanRatioKey]; known {
 		return metricfmt.Miscalibrated(x)
 	}
 	return ""
@@ -80,7 +92,7 @@ func (r *Result) CalibrationWarning() string {
 // MetricTitles returns the display names of the metrics.
 func (r *Result) MetricTitles() (titles []string) {
 	for _, f := range r.metrics {
-		titles = append(titles, f.title)
+		titles = append(titles, f.Title)
 	}
 	return titles
 }
@@ -91,7 +103,7 @@ func (r *Result) MetricRows() (lines [][]string) {
 	for i, of := range r.bySource() {
 		line := []string{r.Sources()[i]}
 		for _, f := range r.metrics {
-			line = append(line, of.format(f.key))
+			line = append(line, of.format(f.Key))
 		}
 		lines = append(lines, line)
 	}
@@ -101,7 +113,7 @@ func (r *Result) MetricRows() (lines [][]string) {
 // Sources returns the names of the sources of predictions.
 func (s *Scores) Sources() []string {
 	if s.Baskets != nil {
-		return []string{"served", "first model", "popularity", "buy-again"}
+		return []string{"served", "first model", scorecard.Popularity.Name, scorecard.BuyAgain.Name}
 	}
 	return []string{"served", "first model", "baseline"}
 }
@@ -143,14 +155,14 @@ func (r *Result) WriteHTML(w io.Writer) error {
 
 // chart plots a metric by period. Each release is marked at the first period in which it could be
 // served.
-func (r *Result) chart(f metric) plot.Chart {
-	c := plot.Chart{Title: f.title + " by period", XLabel: r.axisLabel,
+func (r *Result) chart(f task.Figure) plot.Chart {
+	c := plot.Chart{Title: f.Title + " by period", XLabel: r.axisLabel,
 		Lines: make([]plot.Line, len(r.Sources())), Ticks: plot.Ticks{Name: "new release"}}
 	previous := r.FirstRun
 	for _, p := range r.Periods {
 		for i, of := range p.bySource() {
 			l := &c.Lines[i]
-			if y, known := of[f.key]; known {
+			if y, known := of[f.Key]; known {
 				l.Name, l.X, l.Y = r.Sources()[i], append(l.X, p.x), append(l.Y, y)
 			}
 		}

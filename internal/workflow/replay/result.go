@@ -1,8 +1,12 @@
 package replay
 
 import (
+	"fmt"
+	"slices"
+
 	"choir.example/internal/basket"
-	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
+	"choir.example/model/task"
 )
 
 // Result is the outcome of a replay. Scripts depend on its JSON encoding.
@@ -21,6 +25,12 @@ type Result struct {
 	// the first training run, which uses the rows before the first scored period
 	FirstRun Activity `json:"first_run"`
 	Scores            // scores over all periods
+	// GainOverBaseline compares the served model with the strongest baseline, which BaselineName
+	// names. ComparedBy is the key of its metric.
+	BaselineName     string            `json:"baseline"`
+	ComparedBy       string            `json:"compared_by"`
+	GainOverBaseline *scorecard.Gain   `json:"gain_over_trivial,omitempty"`
+	AgainstBaseline  scorecard.Verdict `json:"against_baseline"`
 	// The following counts are totals for the whole replay, including the first training run.
 	Releases   int `json:"releases"`
 	Runs       int `json:"runs"`
@@ -30,8 +40,8 @@ type Result struct {
 
 	Periods []*Period `json:"periods"`
 
-	kind      schemas.Kind // kind of the label column
-	metrics   []metric
+	metrics   []task.Figure
+	compared  task.Figure
 	axisLabel string
 }
 
@@ -41,7 +51,8 @@ type Period struct {
 	Scores
 	Activity
 
-	x float64
+	x       float64
+	answers [][]*answer // by node
 }
 
 // Scores compares the served model, the first model and the baseline on the same rows.
@@ -57,63 +68,40 @@ type Scores struct {
 	BuyAgain Metrics       `json:"buy_again,omitzero"`
 	Baskets  *BasketCounts `json:"baskets,omitempty"`
 
-	served, first, baseline     []rowScore
 	servedBaskets, firstBaskets []basket.Outcome
 }
 
 // ServedValues returns the served prediction for each row, for a numeric or boolean label.
-func (s *Scores) ServedValues() (values []float64) {
-	for _, row := range s.served {
-		values = append(values, row.predicted)
+func (p *Period) ServedValues() (values []float64) {
+	for _, a := range slices.Concat(p.answers...) {
+		values = append(values, a.by[servedModel].values[0])
 	}
 	return values
 }
 
-// add scores the predictions of the served model, the first model and the baseline for some rows,
-// and appends the scores to s.
-func (s *Scores) add(by *scorer, queries []query, labels []string, served, first []prediction) {
-	s.Rows += len(labels)
-	for i, label := range labels {
-		if by.excludes(queries[i], label) {
-			s.Repeated++
-			continue
-		}
-		s.served = append(s.served, by.score(label, served[i]))
-		s.first = append(s.first, by.score(label, first[i]))
-		s.baseline = append(s.baseline, by.score(label, by.baseline(queries[i])))
-	}
-}
-
-// summarise computes the metrics.
-func (s *Scores) summarise(by *scorer) {
-	if by.baskets {
-		s.summariseBaskets()
-		return
-	}
-	s.Served, s.First = by.metrics(s.served), by.metrics(s.first)
-	s.Baseline = by.metrics(s.baseline)
-}
-
-func (p *Player) result(f *File, c Config) *Result {
+// result scores the periods, which must be all those of the file.
+func (p *Player) result(f *File, c Config) (*Result, error) {
 	r := &Result{Label: f.table.schema.Label, Time: f.source.Time, Every: f.calendar.every,
 		Nodes: len(f.nodes), NodesBy: f.source.NodesBy, Feedback: c.Feedback, Seed: f.source.Seed,
-		Coordinators: len(p.Coordinators()), kind: p.scorer.kind,
-		FirstRun: p.firstRun, Periods: p.periods, Releases: int(p.LatestRelease),
-		metrics: p.scorer.reported(), axisLabel: f.calendar.axisLabel(f.source.Time)}
-	r.Metric = r.metrics[0].key
+		Coordinators: len(p.Coordinators()), axisLabel: f.calendar.axisLabel(f.source.Time),
+		FirstRun: p.firstRun, Periods: p.periods, Releases: int(p.LatestRelease)}
 	r.addActivity(p.firstRun)
 	for _, one := range p.periods {
 		r.addActivity(one.Activity)
 		r.Rows, r.Repeated = r.Rows+one.Rows, r.Repeated+one.Repeated
-		r.servedBaskets = append(r.servedBaskets, one.servedBaskets...)
-		r.firstBaskets = append(r.firstBaskets, one.firstBaskets...)
-		r.served = append(r.served, one.served...)
-		r.first = append(r.first, one.first...)
-		r.baseline = append(r.baseline, one.baseline...)
 	}
-	r.summarise(p.scorer)
-	r.FirstRows = int(p.scorer.rows) - r.Rows
-	return r
+	for _, batch := range f.periods[:f.first] {
+		for node := range f.nodes {
+			r.FirstRows += len(batch.arriving(node))
+		}
+	}
+	if p.orders != nil {
+		r.compareBaskets(scorecard.BasketSlices(p.table.schema))
+	} else if err := p.scoreRows(f, r); err != nil {
+		return nil, fmt.Errorf("score the predictions: %w", err)
+	}
+	r.Metric, r.ComparedBy = r.metrics[0].Key, r.compared.Key
+	return r, nil
 }
 
 func (r *Result) addActivity(n Activity) {

@@ -2,225 +2,202 @@ package replay
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval"
-	"choir.example/internal/usererr"
+	"choir.example/internal/eval/scorecard"
 )
 
-// prediction is a model's prediction for one row: a probability, a value, a probability for each
-// class, or a list of items.
-type prediction struct {
-	values  []float64
-	classes []string
-	items   []string // recommended items, best first
+// grader passes the answers of a finished replay to package scorecard, period by period.
+type grader struct {
+	scorecard.Scorer
+	table  *table
+	labels *labelSpace
+	nodes  []gradedNode
+	// calibration adds the ratio of the mean prediction to the mean label.
+	calibration bool
+
+	answers                []*answer
+	series, groups, owners numbering[nodeValue]
+	owned                  map[*customer][]int32 // nil unless a customer's items are excluded
 }
 
-// topK is the number of items in a recommender's prediction.
-const topK = 10
+// These constants index the rows that a grader scores. atAnswer holds an index of grader.answers.
+const atLabel, atOwner, atAnswer = 0, 1, 2
 
-// isScoredOutput reports whether the named model output is the one that a replay scores.
-func isScoredOutput(output string) bool {
-	return output == "probability" || output == "probabilities" || output == "value" ||
-		output == "items"
+// nodeValue is a value of a column. Equal values on different nodes are unrelated.
+type nodeValue struct {
+	node int
+	text string
 }
 
-// rowScore holds the prediction and the label of one row.
-type rowScore struct {
-	predicted float64 // probability of true, or the predicted number
-	label     float64 // the true label; a boolean label is stored as 1 or 0
-	logLoss   float64 // log loss of the prediction; meaningful only for a boolean or category label
-	// `rank` is the position of the true item among the recommended items, starting at 1. A
-	// correctly predicted class has rank 1. A wrong class, or a true item that was not recommended,
-	// has the rank given by the constant `missed`.
-	rank int
+type gradedNode struct {
+	known   *scorecard.Known
+	rows    []schemas.Row
+	origins []scorecard.Origin
 }
 
-// missed is the rank that marks a wrong prediction: the predicted class was wrong, or the true item
-// was not among the recommended items.
-const missed = topK + 1
-
-// columns holds the fields of rowScores as parallel slices, as package eval expects.
-type columns struct {
-	predicted, labels, logLosses []float64
-	ranks                        []int
+// tally holds the results of one source of predictions.
+type tally struct {
+	nodes      []scorecard.Scores
+	outputs, y []float32 // only for the calibration
 }
 
-// Metrics maps metric keys to values. A metric that cannot be computed from the rows is absent.
-type Metrics map[string]float64
-
-// metric defines a metric by its key, title and formula.
-type metric struct {
-	key, title string
-	of         func(columns) float64
-}
-
-var (
-	logLoss = metric{"log_loss", "log loss",
-		func(c columns) float64 { return eval.Mean(c.logLosses) }}
-	ratio = metric{eval.MeanRatioKey, eval.MeanRatioTitle,
-		func(c columns) float64 { return eval.Mean(c.predicted) / eval.Mean(c.labels) }}
-
-	// metricsByKind lists the metrics for each kind of label. The first is the main metric, which
-	// the HTML report shows for each period.
-	metricsByKind = map[schemas.Kind][]metric{
-		schemas.Boolean:  {logLoss, {"auc", "AUC", ofValues(eval.AUC)}},
-		schemas.Category: {logLoss, {"accuracy", "accuracy", ofRanks(eval.HitRate, 1)}},
-		schemas.Numeric: {{"rmse", "RMSE", ofValues(eval.RMSE)},
-			{"mae", "MAE", ofValues(eval.MAE)}},
-		schemas.ID: {{"hr@10", "HR@10", ofRanks(eval.HitRate, topK)},
-			{"ndcg@10", "NDCG@10", ofRanks(eval.NDCG, topK)}},
+func (p *Player) newGrader(f *File) (_ *grader, err error) {
+	g := &grader{table: p.table, labels: newLabelSpace(p.table.schema.LabelColumn()),
+		calibration: p.calibration, nodes: make([]gradedNode, len(f.nodes)),
+		series: numbering[nodeValue]{}, groups: numbering[nodeValue]{}, owners: numbering[nodeValue]{}}
+	if p.table.history != nil && !p.first.repeats {
+		g.owned = map[*customer][]int32{}
 	}
-)
-
-func ofValues(f func(predicted, labels []float64) float64) func(columns) float64 {
-	return func(c columns) float64 { return f(c.predicted, c.labels) }
-}
-
-func ofRanks(f func(ranks []int, k int) float64, k int) func(columns) float64 {
-	return func(c columns) float64 { return f(c.ranks, k) }
-}
-
-// scorer scores predictions. It also computes the baseline from the labels seen so far: their mean,
-// their class frequencies, or the most popular items.
-type scorer struct {
-	kind        schemas.Kind
-	positive    string // the text of a true boolean label
-	rows, sum   float64
-	counts      map[string]float64 // occurrences of each class or item
-	classes     []string           // the classes or items seen so far, the most frequent first
-	calibration bool               // also report the ratio of mean prediction to mean label
-	forecast    bool               // the baseline is the moving average of each series
-	baskets     bool               // the model is a basket recommender
-	repeats     bool               // the recommender may recommend items that a customer already has
-}
-
-func newScorer(s *schemas.Schema) (*scorer, error) {
-	kind := s.LabelColumn().Kind
-	if kind == schemas.ID && historyColumn(s) == nil {
-		return nil, usererr.WithHint(fmt.Errorf("label %s contains ids, but the schema has no history "+
-			"column for it", s.Label),
-			"add a column of kind sequence, with of: "+s.Label+" and with by: set to the customer column")
+	var all []schemas.Row
+	for _, r := range f.rows {
+		all = append(all, g.labelled(r.Row)...)
 	}
-	own := &scorer{kind: kind, counts: map[string]float64{},
-		forecast: schemas.IsForecast(s) && kind == schemas.Numeric}
-	if kind == schemas.Boolean {
-		own.positive = schemas.ToText(s.LabelColumn(), []float64{1})
-	}
-	return own, nil
-}
-
-// reported returns the metrics to report for this kind of label. If s.calibration is set, they
-// include the ratio of the mean prediction to the mean label.
-func (s *scorer) reported() []metric {
-	if s.baskets {
-		return basketMetrics
-	}
-	if s.calibration {
-		return append(slices.Clip(metricsByKind[s.kind]), ratio)
-	}
-	return metricsByKind[s.kind]
-}
-
-// labelValue returns the value of a boolean or numeric label.
-func (s *scorer) labelValue(label string) float64 {
-	if s.kind == schemas.Boolean && label == s.positive {
-		return 1
-	}
-	// Ignore the error. For a false label, ParseFloat fails and returns 0, which is the correct
-	// value.
-	x, _ := strconv.ParseFloat(label, 64)
-	return x
-}
-
-// observe updates the baseline with newly arrived labels.
-func (s *scorer) observe(labels []string) {
-	for _, label := range labels {
-		s.rows++
-		if s.kind != schemas.Category && s.kind != schemas.ID {
-			s.sum += s.labelValue(label)
-			continue
-		}
-		if s.counts[label] == 0 {
-			s.classes = append(s.classes, label)
-		}
-		s.counts[label]++
-	}
-	slices.SortStableFunc(s.classes,
-		func(a, b string) int { return cmp.Compare(s.counts[b], s.counts[a]) })
-}
-
-func (s *scorer) baseline(q query) (a prediction) {
-	switch s.kind {
-	case schemas.Category:
-		a.classes = s.classes
-		for _, class := range s.classes {
-			a.values = append(a.values, s.counts[class]/s.rows)
-		}
-	case schemas.ID:
-		for i := 0; i < len(s.classes) && len(a.items) < topK; i++ {
-			if !s.excludes(q, s.classes[i]) {
-				a.items = append(a.items, s.classes[i])
-			}
-		}
-	default:
-		a.values = []float64{s.sum / s.rows}
-		if s.forecast && !math.IsNaN(q.movingAverage()) {
-			a.values[0] = q.movingAverage()
+	// Classes that no row has would always count as rare.
+	frequencies := scorecard.NewKnown(g.schema())
+	frequencies.Add(all)
+	for _, period := range p.periods {
+		for _, a := range slices.Concat(period.answers...) {
+			g.labels.addPrediction(a.by[servedModel])
+			g.labels.addPrediction(a.by[frozenModel])
 		}
 	}
-	return a
+	if g.Scorer, err = scorecard.ForAnswers(g.labels.column); err != nil {
+		return nil, err
+	}
+	g.Scorer = g.Comparing(frequencies)
+	for i := range g.nodes {
+		g.nodes[i].known = scorecard.NewKnown(g.schema())
+		g.nodes[i].known.Series = scorecard.IsSeries(p.table.schema)
+	}
+	return g, nil
 }
 
-// excludes reports whether an item must not be recommended because the customer already has it.
-func (s *scorer) excludes(q query, item string) bool {
-	return s.kind == schemas.ID && !s.repeats && q.hasBought(item)
+// schema describes the grader's rows. Its time column supplies only the zone.
+func (g *grader) schema() *schemas.Schema {
+	return &schemas.Schema{Label: g.labels.column.Name, Columns: []schemas.Column{
+		atLabel: g.labels.column, atOwner: {Name: "owner", Kind: schemas.ID, Owner: true},
+		{Name: "time", Kind: schemas.Time, Zone: g.table.schema.Zone()}}}
 }
 
-// minProbability is the lowest probability used to compute the log loss. Without this limit, a
-// single row with a previously unseen class would have an infinite loss.
-const minProbability = 1e-6
+func (g *grader) labelled(rows ...Row) (labels []schemas.Row) {
+	for _, r := range rows {
+		labels = append(labels, schemas.Row{atLabel: g.labels.add(r[g.table.label])})
+	}
+	return labels
+}
 
-func (s *scorer) score(label string, a prediction) rowScore {
-	// p is the probability that the model assigned to the true label.
-	row, p := rowScore{rank: missed}, 0.
-	switch s.kind {
-	case schemas.ID:
-		if at := slices.Index(a.items, label); at >= 0 {
-			row.rank = at + 1
+// scoreRows sets the metrics of a result and its periods, and its verdict.
+func (p *Player) scoreRows(f *File, r *Result) error {
+	g, err := p.newGrader(f)
+	if err != nil {
+		return err
+	}
+	total := g.newTallies()
+	var byPeriod [][]Metrics
+	for i, batch := range f.periods {
+		if i >= f.first {
+			byPeriod = append(byPeriod, g.scorePeriod(p.periods[i-f.first], total))
 		}
-	case schemas.Category:
-		if at := slices.Index(a.classes, label); at >= 0 {
-			p = a.values[at]
-			if at == slices.Index(a.values, slices.Max(a.values)) {
-				row.rank = 1
-			}
-		}
-	default:
-		row.predicted, row.label, p = a.values[0], s.labelValue(label), a.values[0]
-		if row.label != 1 {
-			p = 1 - p
+		for node, n := range g.nodes {
+			n.known.Add(g.labelled(batch.arriving(node)...))
 		}
 	}
-	row.logLoss = eval.ClippedLogLoss(p, minProbability)
-	return row
+	origins, baselines := scorecard.Origins{Schema: g.schema()}, make([][]scorecard.Scores, r.Nodes)
+	for node, n := range g.nodes {
+		origins.Rows = append(origins.Rows, n.origins...)
+		for model, t := range total[:models] {
+			g.Rerank(&t.nodes[node], n.rows, g.predictor(model))
+		}
+		for _, t := range total[models:] {
+			g.Rerank(&t.nodes[node], n.rows, nil)
+			baselines[node] = append(baselines[node], t.nodes[node])
+		}
+	}
+	strongest, scores := scorecard.Strongest(g.Task, baselines)
+	for i, period := range p.periods {
+		period.setMetrics(byPeriod[i], strongest)
+	}
+	r.setMetrics(g.metrics(total), strongest)
+	r.metrics = g.figures(scorecard.IsRare(r.Baseline[scorecard.AveragePrecision]))
+	r.compared = asReported(g.Task.Figures()[0])
+	r.BaselineName = strongest.Name(r.compared.Key)
+	r.GainOverBaseline = scorecard.Compare(g.Task, total[servedModel].nodes, scores, origins)
+	r.AgainstBaseline = r.GainOverBaseline.Verdict()
+	return nil
 }
 
-func (s *scorer) metrics(scores []rowScore) Metrics {
-	var c columns
-	for _, row := range scores {
-		c.predicted, c.labels = append(c.predicted, row.predicted), append(c.labels, row.label)
-		c.logLosses, c.ranks = append(c.logLosses, row.logLoss), append(c.ranks, row.rank)
-	}
-	all := Metrics{}
-	for _, f := range s.reported() {
-		if x := f.of(c); !math.IsNaN(x) && !math.IsInf(x, 0) {
-			all[f.key] = x
-		}
+func (g *grader) newTallies() []tally {
+	all := make([]tally, models+scorecard.BaselinesOf(g.nodes[0].known.Series))
+	for i := range all {
+		all[i].nodes = make([]scorecard.Scores, len(g.nodes))
 	}
 	return all
+}
+
+// scorePeriod returns the metrics of each source in a period, and adds its scores to the total.
+func (g *grader) scorePeriod(period *Period, total []tally) []Metrics {
+	own := g.newTallies()
+	for node, answers := range period.answers {
+		b := g.batch(node, answers)
+		sources := append([]scorecard.Predictor{g.predictor(servedModel), g.predictor(frozenModel)},
+			g.Baselines(g.nodes[node].known)...)
+		for i, predict := range sources {
+			var outputs, y []float32
+			if g.calibration {
+				outputs, y = make([]float32, len(b.Rows)), make([]float32, len(b.Rows))
+				predict(b, nil, outputs)
+				g.Stats.RowLabels(b.Rows, y)
+			}
+			scores := g.Score(b, predict)
+			for _, t := range []*tally{&own[i], &total[i]} {
+				t.nodes[node].Append(scores)
+				t.outputs, t.y = append(t.outputs, outputs...), append(t.y, y...)
+			}
+		}
+	}
+	return g.metrics(own)
+}
+
+// batch converts a node's answers to rows, and records those.
+func (g *grader) batch(node int, answers []*answer) (b scorecard.Batch) {
+	n, t := &g.nodes[node], g.table
+	for _, a := range answers {
+		group := cmp.Or(a.join(t.group), "\x00"+strconv.Itoa(len(g.answers)))
+		row := schemas.Row{atLabel: g.labels.add(a.Row[t.label]), atOwner: math.NaN(),
+			atAnswer: float64(len(g.answers))}
+		if owner := a.join(t.rowOwner); owner != "" {
+			row[atOwner] = float64(g.owners.of(nodeValue{node, owner}))
+		}
+		origin := scorecard.Origin{Row: row, Time: a.time,
+			Group: int32(g.groups.of(nodeValue{node, group}))}
+		if t.schema.History != nil {
+			origin.Series = g.series.of(nodeValue{node, a.join(t.series)})
+		}
+		if a.naive != nil {
+			b.Naive = append(b.Naive, *a.naive)
+		}
+		if g.owned != nil {
+			for _, item := range a.purchases()[len(g.owned[a.customer]):] {
+				g.owned[a.customer] = append(g.owned[a.customer], int32(g.labels.add(item)))
+			}
+			b.Has = append(b.Has, g.owned[a.customer])
+		}
+		b.Rows, g.answers = append(b.Rows, row), append(g.answers, a)
+		n.rows, n.origins = append(n.rows, row), append(n.origins, origin)
+	}
+	return b
+}
+
+// predictor returns the predictor that repeats a model's answers.
+func (g *grader) predictor(model int) scorecard.Predictor {
+	return func(b scorecard.Batch, _, outputs []float32) {
+		for i, row := range b.Rows {
+			g.labels.write(g.Scorer, g.answers[int(row[atAnswer])].by[model],
+				outputs[i*g.Outputs:][:g.Outputs])
+		}
+	}
 }

@@ -2,7 +2,9 @@ package replay
 
 import (
 	"slices"
+	"strings"
 
+	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 )
 
@@ -18,7 +20,9 @@ type table struct {
 	owner int
 
 	features []string // names of the history features
-	entity   []int    // indexes in `columns` that identify the first entity with a history
+	// These indexes in `columns` identify a row's first entity with a history, its series, its group
+	// and its owner. Each may be empty.
+	entity, series, group, rowOwner []int
 }
 
 // Row holds one string for each column of a table, in canonical form. A missing value is "".
@@ -44,6 +48,12 @@ func newTable(s *schemas.Schema) *table {
 		if t.history != nil && c.Name == t.history.By {
 			t.owner = len(t.columns)
 		}
+		if c.Group {
+			t.group = []int{len(t.columns)}
+		}
+		if c.Owner {
+			t.rowOwner = []int{len(t.columns)}
+		}
 		if c.Of == "" {
 			t.columns = append(t.columns, c.Name)
 		}
@@ -52,26 +62,35 @@ func newTable(s *schemas.Schema) *table {
 		for _, c := range schemas.WithHistoryColumns(s).Columns[len(s.Columns):] {
 			t.features = append(t.features, c.Name)
 		}
-		for _, name := range schemas.EntityColumns(s, s.History.By[0]) {
-			t.entity = append(t.entity, slices.Index(t.columns, name))
-		}
+		t.entity, t.series = t.indexesOf(s.History.By[0]), t.indexesOf(history.SeriesEntity(s))
 	}
 	return t
 }
 
-// groupColumn returns the index of the group column in a Row, or -1 if there is none.
-func (t *table) groupColumn() int {
-	k := schemas.GroupIndex(t.schema)
-	if k < 0 {
-		return -1
+func (t *table) indexesOf(entity string) (columns []int) {
+	for _, name := range schemas.EntityColumns(t.schema, entity) {
+		columns = append(columns, slices.Index(t.columns, name))
 	}
-	return slices.Index(t.columns, t.schema.Columns[k].Name)
+	return columns
 }
 
-func (t *table) labels(rows []Row) []string {
-	labels := make([]string, len(rows))
-	for i, r := range rows {
-		labels[i] = r[t.label]
+// join returns the values of some columns as one id.
+func (r Row) join(columns []int) string {
+	var id []string
+	for _, column := range columns {
+		id = append(id, r[column])
 	}
-	return labels
+	return strings.Join(id, "\x00")
+}
+
+// read parses the inputs of queries as rows of a job's schema.
+func (t *table) read(job *schemas.Schema, queries []query) ([]schemas.Row, error) {
+	return job.ReadInputs(len(queries), func(yield func(string, *schemas.Values) bool) {
+		for _, input := range t.inputs(queries) {
+			used := schemas.ColumnIndex(job, input.Name) >= 0
+			if used && !yield(input.Name, &schemas.Values{Mixed: input.Data}) {
+				return
+			}
+		}
+	}, func(string, int, string, string) {}, &schemas.RowBuffer{})
 }

@@ -19,16 +19,15 @@ const badDateRatio = 20
 
 // keepDateColumn adds a time column to an inferred schema that has none. Schema inference does not
 // recognise a date column that contains a few invalid values, so keepDateColumn looks for such a
-// column. It reports whether it found one. The rows with invalid dates are reported or skipped
-// later, when the file is read.
-func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
+// column. The rows with invalid dates are reported or skipped later, when the file is read.
+func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) {
 	names := slices.Clone(d.Schema.Ignore)
 	for _, c := range d.Schema.Columns {
 		if c.Kind == schemas.Time {
-			return false
+			return
 		}
 		if c.Name != d.Schema.Label && (c.Kind == schemas.Category || c.Hashed ||
-			c.Kind == schemas.Text) {
+			c.Kind == schemas.Text || schemas.IsOnlyKey(&c)) {
 			names = append(names, c.Name)
 		}
 	}
@@ -47,17 +46,18 @@ func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 		d.Schema = s
 		d.Ignored = slices.DeleteFunc(d.Ignored, func(c infer.Ignored) bool { return c.Name == name })
 		delete(d.Notes, name)
-		return true
+		return
 	}
-	return false
 }
 
 // withTimeColumn returns a copy of s in which the named column is the time column and comes first.
 func withTimeColumn(s schemas.Schema, name string) *schemas.Schema {
+	k := schemas.ColumnIndex(&s, name)
+	when := schemas.Column{Name: name, Kind: schemas.Time, Key: k >= 0 && s.Columns[k].Key}
 	s.Ignore = slices.DeleteFunc(slices.Clone(s.Ignore), func(n string) bool { return n == name })
 	s.Columns = slices.DeleteFunc(slices.Clone(s.Columns),
 		func(c schemas.Column) bool { return c.Name == name })
-	s.Columns = slices.Insert(s.Columns, 0, schemas.Column{Name: name, Kind: schemas.Time})
+	s.Columns = slices.Insert(s.Columns, 0, when)
 	return &s
 }
 

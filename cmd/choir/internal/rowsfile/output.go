@@ -3,6 +3,7 @@ package rowsfile
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // SchemaFile is the name of the schema file in an Output directory.
@@ -96,47 +98,57 @@ type SchemaSource struct {
 	// NoCustomers makes Draft declare that the rows describe no customers.
 	NoCustomers bool
 
+	Open     []string // files of open rows, for CheckLeakage
+	keepLate bool     // CheckLeakage only warns
+
 	// Review, if not nil, is called by DraftShared before it explains the schema and formats it as
 	// text. The shops have their format options by then. It may change an inferred draft.
 	Review func(d *infer.Draft, shops []shopsfile.Shop) error
 }
 
-// WriteSchema writes an inferred schema, or a copy of the user's schema, to the directory. It
-// returns the format options for reading the data file.
+// WriteSchema writes the schema that choir try drafts, or a copy of the user's, to the directory.
+// It returns the format options for reading the data file.
 func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Options, error) {
 	from.Out = o.dir
+	if from.Schema != "" && from.Open != nil {
+		return dialects.Options{}, usererr.Usage("--open changes a drafted schema, but not one that "+
+			"you supply", "omit --open")
+	}
 	if from.Schema != "" {
 		return o.copySchema(from)
 	}
-	d, err := Draft(t, from)
+	from.Review = func(d *infer.Draft, shops []shopsfile.Shop) error {
+		if _, err := from.CheckLeakage(t, d, shops); err != nil {
+			return err
+		}
+		if from.Dated {
+			keepDateColumn(t, &Drafted{Draft: d, Read: shops[0].Read}, from)
+		}
+		ignorePeriod(d, from.Time)
+		return nil
+	}
+	d, err := DraftShared(t, []shopsfile.Shop{{File: from.File}}, from)
+	if errors.Is(err, leakage.ErrNoInputs) {
+		from.keepLate = true
+		return o.WriteSchema(t, from)
+	}
 	if err != nil {
 		return dialects.Options{}, err
 	}
-	if from.Draft.Label == "" {
-		fmt.Fprintf(t.Err, "the label is %s; choose another with --label\n", d.Schema.Label)
-	}
-	if from.Dated && keepDateColumn(t, d, from) || ignorePeriod(d.Draft, from.Time) {
-		if d.Text, err = draftText(d.Draft, filepath.Base(from.File)); err != nil {
-			return d.Read, err
-		}
-	}
-	return d.Read, o.WriteIfChanged(SchemaFile, d.Text)
+	return d.Shops[0].Read, o.WriteIfChanged(SchemaFile, d.Text)
 }
 
-// ignorePeriod makes an inferred schema ignore the named column, and reports whether the schema
-// changed. The column identifies a span of time, such as the year. It is ignored because future
-// rows will have values that the model never saw in training.
-func ignorePeriod(d *infer.Draft, name string) bool {
+// ignorePeriod makes an inferred schema ignore the named column, which identifies a span of time,
+// such as the year. Future rows will have values that the model never saw in training.
+func ignorePeriod(d *infer.Draft, name string) {
 	s := d.Schema
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool {
 		return strings.EqualFold(c.Name, name) && c.Kind != schemas.Time && c.Of == "" &&
 			c.Name != s.Label
 	})
-	if at < 0 {
-		return false
+	if at >= 0 {
+		infer.Exclude(d, s.Columns[at].Name, "it only identifies the row's period")
 	}
-	infer.Exclude(d, s.Columns[at].Name, "it only identifies the row's period")
-	return true
 }
 
 func (o Output) copySchema(from SchemaSource) (read dialects.Options, err error) {

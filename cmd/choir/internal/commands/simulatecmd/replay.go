@@ -34,7 +34,7 @@ type replayCommand struct {
 	NodesBy  string `help:"The column that assigns each row to a node, such as the shop. Default: rows are assigned at random, keeping customers and series together." placeholder:"COLUMN" group:"Federation:"`
 	Model    string `help:"Model to train with default settings: network, trees, or counts (for recommenders). Default: the basket recommender for a purchase log, trees for a forecast, and otherwise network." enum:"network,trees,counts," default:""`
 	Job      string `help:"Train with this job file instead of --model. The job runs after each period, regardless of its 'every' setting." placeholder:"FILE" type:"path"`
-	Schema   string `help:"Use this schema. Default: the schema of --job, or one inferred from the whole file." placeholder:"FILE" type:"path"`
+	Schema   string `help:"Use this schema. Default: the schema of --job, or the one that choir try drafts from the whole file." placeholder:"FILE" type:"path"`
 	Seed     uint64 `help:"Random seed for assigning rows to nodes and for training." placeholder:"N"`
 	Out      string `help:"Write the output files to DIR. Default: the data file's name followed by -replay." placeholder:"DIR"`
 	Force    bool   `help:"Overwrite the files of an earlier replay."`
@@ -43,7 +43,8 @@ type replayCommand struct {
 	Format string `help:"File format: csv or jsonl. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl," default:"" group:"Data file format:"`
 	rowsfile.Flags
 
-	Coordinators int `help:"Number of coordinators, 1 to 7. One is the fastest." default:"1" group:"Federation:"`
+	Open         []string `help:"A file of open rows, which reveals inputs that are known only after the outcome, as in choir try. Can be repeated." placeholder:"FILE" type:"path" sep:"none"`
+	Coordinators int      `help:"Number of coordinators, 1 to 7. One is the fastest." default:"1" group:"Federation:"`
 }
 
 // Help returns the detailed text for --help.
@@ -143,7 +144,7 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 		source.Nodes = *c.Nodes
 	}
 	source.Read, err = out.WriteSchema(t, rowsfile.SchemaSource{File: c.File, Format: c.Format,
-		Flags: &c.Flags, Schema: c.Schema, DraftFlags: c.DraftFlags, Dated: true,
+		Flags: &c.Flags, Schema: c.Schema, DraftFlags: c.DraftFlags, Dated: true, Open: c.Open,
 		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return nil, err
@@ -268,6 +269,7 @@ func printReplay(w io.Writer, r *replay.Result) error {
 	if r.Baskets != nil {
 		fmt.Fprintf(w, "\n%v\n", r.Baskets)
 	}
+	fmt.Fprintf(w, "\n%s\n", r.Verdict())
 	if warning := r.CalibrationWarning(); warning != "" {
 		fmt.Fprintf(w, "\n%s\n", warning)
 	}

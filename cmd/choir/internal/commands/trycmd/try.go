@@ -131,13 +131,17 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *Command) draft(
 	t *cli.Terminal, shops []shopsfile.Shop, out rowsfile.Output,
 ) (chain *rowsfile.SharedDraft, openRows *leakage.Report, err error) {
-	chain, err = rowsfile.DraftShared(t, shops, rowsfile.SchemaSource{Format: c.Format,
+	from := rowsfile.SchemaSource{Format: c.Format,
 		Flags: &c.Flags, Schema: c.Schema, DraftFlags: c.DraftFlags, Encoder: c.Encoder,
-		Out: out.Path(""), Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true},
-		Review: func(d *infer.Draft, shops []shopsfile.Shop) (err error) {
-			openRows, err = c.checkLeakage(t, d, shops)
-			return err
-		}})
+		Out: out.Path(""), Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}}
+	for _, path := range c.Open {
+		from.Open = append(from.Open, relativeToWorkDir(path))
+	}
+	from.Review = func(d *infer.Draft, shops []shopsfile.Shop) (err error) {
+		openRows, err = from.CheckLeakage(t, d, shops)
+		return err
+	}
+	chain, err = rowsfile.DraftShared(t, shops, from)
 	return chain, openRows, err
 }
 

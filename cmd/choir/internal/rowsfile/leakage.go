@@ -1,4 +1,4 @@
-package trycmd
+package rowsfile
 
 import (
 	"errors"
@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
@@ -14,12 +13,13 @@ import (
 	"choir.example/internal/workflow/tryout/leakage"
 )
 
-// checkLeakage compares the shops' labelled rows with open rows, changes an inferred draft
+// CheckLeakage compares the shops' labelled rows with open rows, changes an inferred draft
 // accordingly, and prints the findings. The report is nil if the check does not apply.
-func (c *Command) checkLeakage(
+func (from SchemaSource) CheckLeakage(
 	t *cli.Terminal, d *infer.Draft, shops []shopsfile.Shop,
 ) (*leakage.Report, error) {
-	cfg := leakage.Config{NodesBy: c.NodesBy, Keep: c.Keep, Fixed: c.Schema != ""}
+	cfg := leakage.Config{NodesBy: from.Draft.NodesBy, Keep: from.Keep,
+		Fixed: from.Schema != "" || from.keepLate}
 	for _, s := range shops {
 		format, how, err := readers.Configure(s.Read)
 		if err != nil {
@@ -27,10 +27,10 @@ func (c *Command) checkLeakage(
 		}
 		cfg.Files = append(cfg.Files, leakage.File{Path: s.File, Format: format, How: how})
 	}
-	for _, path := range c.Open {
-		file, err := openRowsFile(relativeToWorkDir(path), cfg.Files[0].How)
+	for _, path := range from.Open {
+		file, err := openRowsFile(path, cfg.Files[0].How)
 		if err != nil {
-			return nil, rowsfile.WithHint(fmt.Errorf("--open: %w", err))
+			return nil, WithHint(fmt.Errorf("--open: %w", err))
 		}
 		cfg.Open = append(cfg.Open, file)
 	}
@@ -42,8 +42,8 @@ func (c *Command) checkLeakage(
 	case errors.Is(err, leakage.ErrOtherFile):
 		return nil, usererr.WithHint(err, "pass --open an export with the same column names")
 	case err != nil:
-		return nil, rowsfile.WithHint(err)
-	case r == nil && c.Open != nil:
+		return nil, WithHint(err)
+	case r == nil && from.Open != nil:
 		fmt.Fprintln(t.Err, "note: --open has no effect, because no input of this schema can be checked")
 	case r != nil:
 		printFindings(t, r)
@@ -54,7 +54,7 @@ func (c *Command) checkLeakage(
 // openRowsFile detects the format of a file of open rows, which may differ from that of the
 // labelled rows. Of their options, it takes over only those that cannot be detected.
 func openRowsFile(path string, labelled readers.CSV) (leakage.File, error) {
-	file, err := rowsfile.OpenTable(path)
+	file, err := OpenTable(path)
 	if err != nil {
 		return leakage.File{}, err
 	}

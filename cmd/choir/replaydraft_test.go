@@ -1,0 +1,49 @@
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/internal/testutil/tier"
+)
+
+// The file has a key, an owner, a shop, and a column that its unlabelled rows reveal as leakage.
+func TestAReplayDraftsTheSchemaOfTry(t *testing.T) {
+	tier.Long.Require(t)
+	rng, rows := rand.New(rand.NewPCG(1, 1)), "order_id,customer_id,day,shop,price,tip,minutes\n"
+	for i := range 330 {
+		outcome := ","
+		if i%11 > 0 {
+			outcome = fmt.Sprintf("%.2f,%.1f", 1+rng.Float64(), 20+rng.NormFloat64())
+		}
+		rows += fmt.Sprintf("A%d,C%d,2020-03-%02d,%s,%.2f,%s\n", 70000+7*i, 1000+rng.IntN(100), 1+i/12,
+			[]string{"north", "south"}[i%2], 9*rng.Float64(), outcome)
+	}
+	file := filepath.Join(t.TempDir(), "orders.csv")
+	if err := os.WriteFile(file, []byte(rows), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	draft := func(command ...string) string {
+		dir := t.TempDir()
+		_, errs, code := choir(t, append(command, file, "--label", "minutes", "--nodes-by", "shop",
+			"--out", dir)...)
+		text, err := os.ReadFile(filepath.Join(dir, "schema.yaml"))
+		if code != exitOK || err != nil {
+			t.Fatalf("%v: %v: %s", command, err, errs)
+		}
+		return string(text)
+	}
+	got, want := draft("simulate", "replay", "--from", "2020-03-28"), draft("try")
+	if got != want {
+		t.Errorf("a replay drafts\n%s\nand try\n%s", got, want)
+	}
+	for _, part := range []string{"name: shop", "key: true", "owner: true", "tip  # target leakage"} {
+		if !strings.Contains(got, part) {
+			t.Errorf("no %q in\n%s", part, got)
+		}
+	}
+}
