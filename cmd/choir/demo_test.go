@@ -54,9 +54,14 @@ func TestDemoJSON(t *testing.T) {
 	if !regexp.MustCompile(`"metrics":\{"federated":\{[^}]*\},"local_mean":\{[^}]*\},"central"`).MatchString(out) {
 		t.Errorf("metrics are not in their order: %s", out)
 	}
+	// The nodes' rates differ, so only an AUC within nodes is exactly 0.5.
+	if !strings.Contains(out, `"trivial":{"auc":0.5,`) {
+		t.Errorf("the baseline ranks rows: %s", out)
+	}
 	want := strings.Fields(`audit.records audit.verified coordinators failover.counted failover.lost failover.receipts failover.round
 		failover.seconds failover.twice metrics.central.accuracy metrics.central.auc metrics.federated.accuracy metrics.federated.auc
-		metrics.local_mean.accuracy metrics.local_mean.auc model.digest model.name model.version nodes prediction.model_version
+		metrics.local_mean.accuracy metrics.local_mean.auc metrics.trivial.accuracy metrics.trivial.auc
+		model.digest model.name model.version nodes prediction.model_version
 		prediction.probability report rounds_committed seconds seed uplink_bytes_per_node_round variants[].auc variants[].bytes
 		variants[].name variants[].p50_us variants[].p99_us`)
 	if k := keys("", got); !slices.Equal(k, want) {

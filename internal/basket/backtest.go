@@ -74,15 +74,3 @@ func (r *Recommender) Backtest(b Later, all, onlyNew []string) (own, given Outco
 	given.ServedNew = t.ndcg(newIDs, t.new)
 	return own, given, ok
 }
-
-// Baselines returns the outcomes that serving each baseline would have had. Among new items,
-// buy-again ranks by popularity.
-func Baselines(outcomes []Outcome) (popular, buyAgain []Outcome) {
-	for _, o := range outcomes {
-		o.Served, o.ServedNew = o.Popular, o.PopularNew
-		popular = append(popular, o)
-		o.Served = o.BuyAgain
-		buyAgain = append(buyAgain, o)
-	}
-	return popular, buyAgain
-}

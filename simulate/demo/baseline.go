@@ -119,16 +119,16 @@ func (d *Description) baselines(
 	if err := g.Wait(); err != nil {
 		return local, central, err
 	}
-	if central, err = d.evaluate(models[len(parts):], []datasets.Parts{all}); err != nil {
+	if central, err = d.evaluate(parts, models[len(parts)]); err != nil {
 		return local, central, err
 	}
 	if d.localTestOnly {
-		local, err = d.evaluate(models[:len(parts)], parts)
+		local, err = d.evaluate(parts, models[:len(parts)]...)
 		return local, central, err
 	}
 	var each []Training
 	for _, m := range models[:len(parts)] {
-		t, err := d.evaluate([]*model.Model{m}, []datasets.Parts{all})
+		t, err := d.evaluate(parts, m)
 		if err != nil {
 			return local, central, err
 		}

@@ -1,13 +1,12 @@
 package demo
 
 import (
-	"math"
-	"slices"
 	"time"
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -34,19 +33,18 @@ func splitByDate(s *schemas.Schema, rows []schemas.Row, _ uint64) (p datasets.Pa
 // outcomes holds a recommender's results on the baskets of all nodes.
 type outcomes struct{ validation, held []basket.Outcome }
 
-// evaluateLogs evaluates a recommender for each part. The held-out rows join the log only after the
-// model and its weights are fixed, and each basket is predicted from earlier purchases.
+// evaluateLogs evaluates a recommender for each part.
 func (d *demo) evaluateLogs(
 	parts []datasets.Parts, recommender func(*basket.Log) *basket.Recommender,
 ) (o outcomes) {
 	for _, p := range parts {
 		r := recommender(d.logOf(p.Train))
 		o.validation = append(o.validation, r.Validate()...)
-		r.Tune()
-		for _, row := range p.Held {
-			r.Log.Add(d.schema, row, basket.Test)
-		}
-		o.held = append(o.held, r.Test(math.MaxInt)...)
+		o.held = append(o.held, scorecard.ScoreBaskets(func() {
+			for _, row := range p.Held {
+				r.Log.Add(d.schema, row, basket.Test)
+			}
+		}, r)[0]...)
 	}
 	return o
 }
@@ -60,31 +58,22 @@ func (d *demo) logOf(rows []schemas.Row) *basket.Log {
 }
 
 func (d *demo) basketMetrics(key, name string, o outcomes) Training {
-	baskets := task.ByKind(basket.Kind)
-	t := Training{Key: key, Name: name, Held: slices.Clone(d.description.metrics),
-		Validation: summedMetrics(baskets, basket.Sum(o.validation))}
-	held := summedMetrics(baskets, basket.Sum(o.held))
-	for i, f := range t.Held {
-		t.Held[i].Value = findMetric(held, f.Key)
-	}
-	return t
+	return Training{Key: key, Name: name,
+		Held:       knownMetrics(scorecard.CombineBaskets(o.held), d.description.metrics),
+		Validation: summedMetrics(task.ByKind(basket.Kind), basket.Sum(o.validation))}
 }
 
-// basketBaselines returns the metrics of the local and pooled models, and of each node's popularity
-// and buy-again.
+// basketBaselines returns the metrics of the local and pooled models, and of the baselines.
 func (d *demo) basketBaselines() []Training {
-	fit := func(l *basket.Log) *basket.Recommender {
-		return basket.NewRecommender(basket.Fit(l), l, basket.Options{Local: true, Repeats: true})
-	}
+	fit := func(l *basket.Log) *basket.Recommender { return scorecard.LocalRecommender(l, true) }
 	local := d.evaluateLogs(d.parts, fit)
 	pooled := d.evaluateLogs([]datasets.Parts{poolRows(d.parts)}, fit)
-	popular, buyAgain := basket.Baselines(local.held)
-	return []Training{
-		d.basketMetrics("local_mean", d.result.Alone(), local),
-		d.basketMetrics("central", pooledName, pooled),
-		d.basketMetrics("popularity", "baseline: popularity", outcomes{held: popular}),
-		d.basketMetrics("buy_again", "baseline: buy-again", outcomes{held: buyAgain}),
+	all := []Training{d.basketMetrics("local_mean", d.result.Alone(), local),
+		d.basketMetrics("central", pooledName, pooled)}
+	for _, b := range scorecard.BasketBaselines() {
+		all = append(all, d.basketMetrics(b.Key, "baseline: "+b.Name, outcomes{held: b.Of(local.held)}))
 	}
+	return all
 }
 
 // measureBaskets evaluates a release as the nodes serve it, and returns the prediction to time.

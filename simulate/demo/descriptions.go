@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/basket"
 	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
@@ -76,8 +77,7 @@ var descriptions = []*Description{
 		}, func(spec *choirv1.JobSpec) {
 			spec.Protocol, spec.Personalise = protocol.Baskets.Version(), true
 		}),
-		metrics: []Figure{{Key: "ndcg@10", Title: "NDCG@10"}, {Key: "new_ndcg@10", Title: "new items"},
-			{Key: "short_ndcg@10", Title: "short history"}, {Key: "hr@10", Title: "HR@10"}},
+		metrics:       figuresOf(scorecard.BasketFigures()),
 		localTestOnly: true,
 		request:       `{"inputs":[{"name":"history","datatype":"BYTES","shape":[1],"data":["622"]}]}`,
 		Rows:          "the purchases", Owner: "shop", sums: "summed totals",

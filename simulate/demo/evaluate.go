@@ -4,14 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"runtime"
 	"slices"
-	"sync"
 	"time"
 
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -34,69 +33,73 @@ func Measure(m *model.Model, rows []schemas.Row) Score {
 func predict(m *model.Model, rows []schemas.Row) (outputs, y []float32) {
 	x, y := m.Statistics.Matrix(rows)
 	outputs = make([]float32, len(y)*m.Network.Outputs())
-	in, out, share := m.Network.Inputs(), m.Network.Outputs(), len(y)/runtime.GOMAXPROCS(0)+1
-	var wg sync.WaitGroup
-	for from := 0; from < len(y); from += share {
-		to := min(from+share, len(y))
-		wg.Go(func() { m.Predictor().Predict(x[from*in:to*in], outputs[from*out:to*out]) })
-	}
-	wg.Wait()
+	m.Predictor().Predict(x, outputs)
 	return outputs, y
 }
 
-// evaluate evaluates each model on the data with the same index (models[i] on parts[i]), and
-// combines the results as if they came from one model. All models must use the same column
-// statistics.
-func (d *Description) evaluate(
-	models []*model.Model, parts []datasets.Parts,
-) (t Training, err error) {
-	labelTask, err := task.OfModel(models[0])
+// evaluate evaluates one model on all nodes, or each node's own model. All models must use the same
+// column statistics.
+func (d *Description) evaluate(parts []datasets.Parts, models ...*model.Model) (Training, error) {
+	s, err := scorecard.For(models[0])
 	if err != nil {
-		return t, err
+		return Training{}, err
 	}
-	var outputs, y []float32
-	var sum model.Evaluation
-	for i, m := range models {
-		p := parts[i]
-		owned := schemas.NewHoldings(m.Schema, slices.Concat(p.Train, p.Validation, p.Held))
-		out, labels := predict(m, p.Held)
-		task.LeaveOut(out, task.RuledOut(labelTask, owned.Before(p.Held)))
-		outputs, y = append(outputs, out...), append(y, labels...)
-		e, err := task.EvaluateRows(m, p.Validation, owned)
-		if err != nil {
-			return t, err
+	var held []scorecard.Scores
+	var validation model.Evaluation // summed over the nodes, like that of a round
+	var served scorecard.Predictor
+	for i, p := range parts {
+		if i < len(models) {
+			served = scorecard.Shared(models[i].Predictor())
 		}
-		sum.Add(e)
+		owned := schemas.NewHoldings(s.Stats.Schema(), slices.Concat(p.Train, p.Validation, p.Held))
+		score := func(rows []schemas.Row) scorecard.Scores {
+			return s.Score(scorecard.Batch{Rows: rows, Has: owned.Before(rows)}, served)
+		}
+		held = append(held, score(p.Held))
+		validation.Add(score(p.Validation).Sums)
 	}
-	values, err := labelTask.Score(outputs, y)
+	return Training{Held: knownMetrics(scorecard.Combine(s.Task, held...), d.metrics),
+		Validation: summedMetrics(s.Task, validation)}, nil
+}
+
+// addBaseline adds the strongest baseline for a release's label to the result.
+func (d *demo) addBaseline(m *model.Model) error {
+	s, err := scorecard.For(m)
 	if err != nil {
-		return t, err
+		return err
 	}
-	return Training{Held: d.shownMetrics(values), Validation: summedMetrics(labelTask, sum)}, nil
+	var all [][]scorecard.Scores
+	for _, p := range d.parts {
+		known := scorecard.NewKnown(m.Schema)
+		known.Add(slices.Concat(p.Train, p.Validation))
+		all = append(all, s.ScoreBaselines(scorecard.Batch{Rows: p.Held}, known))
+	}
+	_, scores := scorecard.Strongest(s.Task, all)
+	d.result.Trained = append(d.result.Trained, Training{Key: "trivial", Name: "baseline: no model",
+		Held: knownMetrics(scorecard.Combine(s.Task, scores...), d.description.metrics)})
+	return nil
 }
 
 // summedMetrics returns the metrics that can be computed from an evaluation's totals.
-func summedMetrics(labelTask task.Task, sum model.Evaluation) (all []Figure) {
-	for i, v := range task.Values(labelTask, &sum) {
-		if v != task.Unknown {
-			f := labelTask.Figures()[i]
-			all = append(all, Figure{Key: f.Key, Title: f.Title, Value: float64(v) / 1e6})
-		}
-	}
-	return all
+func summedMetrics(t task.Task, sum model.Evaluation) []Figure {
+	return knownMetrics(scorecard.Combine(t, scorecard.Scores{Sums: sum}), figuresOf(t.Figures()))
 }
 
-// shownMetrics selects the metrics that the demo shows.
-func (d *Description) shownMetrics(values []task.Value) (chosen []Figure) {
-	for _, f := range d.metrics {
-		for _, v := range values {
-			if v.Key == f.Key {
-				f.Value = v.Value
-				chosen = append(chosen, f)
-			}
+// knownMetrics returns the wanted metrics that have a value.
+func knownMetrics(m scorecard.Metrics, wanted []Figure) (known []Figure) {
+	for _, f := range wanted {
+		if f.Value = m.Value(f.Key); !math.IsNaN(f.Value) {
+			known = append(known, f)
 		}
 	}
-	return chosen
+	return known
+}
+
+func figuresOf(metrics []task.Figure) (all []Figure) {
+	for _, f := range metrics {
+		all = append(all, Figure{Key: f.Key, Title: f.Title})
+	}
+	return all
 }
 
 // findMetric returns the value of the metric with the given key, or 0 if there is none.
@@ -176,6 +179,8 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 					findMetric(evaluated.Validation, key))
 			} else if d.result.HistogramGap, err = histogramGap(m, all[0].Validation); err != nil {
 				return err
+			} else if err := d.addBaseline(m); err != nil {
+				return err
 			}
 		}
 	}
@@ -195,13 +200,13 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 	return d.saveItemNames()
 }
 
-// measure returns a variant's metrics on the pooled rows, and the prediction to time.
+// measure returns a variant's metrics, and the prediction to time on the pooled rows.
 func (d *demo) measure(m *model.Model, all []datasets.Parts) (Training, timedCall, error) {
 	if d.schema.Baskets {
 		evaluated, call := d.measureBaskets(m)
 		return evaluated, call, nil
 	}
-	evaluated, err := d.description.evaluate([]*model.Model{m}, all)
+	evaluated, err := d.description.evaluate(d.parts, m)
 	return evaluated, predictRow(m, all[0].Held), err
 }
 

@@ -114,12 +114,12 @@ func (f Figure) String() string {
 	return format.Metric(f.Value)
 }
 
-// Training holds the metrics for one way of training a model: federated, local or pooled. The
-// recommender demo also has one for each of its baselines, "popularity" and "buy_again".
+// Training holds the metrics for one way of training a model: federated, local or pooled. Each
+// baseline has one too: "trivial", or "popularity" and "buy_again" for the recommender.
 type Training struct {
 	Key        string   // name in JSON: "federated", "local_mean" or "central" (pooled)
 	Name       string   // display name
-	Held       []Figure // exact metrics on the held-out rows of all nodes
+	Held       []Figure // metrics within nodes, on their held-out rows
 	Validation []Figure // metrics on the nodes' validation rows, comparable to those of each round
 }
 

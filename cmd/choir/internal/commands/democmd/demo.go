@@ -52,9 +52,9 @@ a check fails.
 With -o json it prints one object with these keys:
   seed, coordinators, nodes, rounds_committed, seconds
   model: name, version, digest (of the float32 variant)
-  metrics: federated, local_mean and central, each with metrics on the held-out
-    rows (auc and accuracy for purchase); recommend adds the baselines
-    popularity and buy_again
+  metrics: federated, local_mean, central and the baseline trivial, each with
+    metrics on the held-out rows (auc and accuracy for purchase); the baselines
+    of recommend are popularity and buy_again
   variants: for each published variant, name, bytes, the primary metric (such
     as auc), p50_us and p99_us
   uplink_bytes_per_node_round
