@@ -11,7 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// An older node's update would lack the counts, and so be rejected.
+// An older node's update would lack the counts or the scorecards, and so be rejected.
 func TestBaselineCountsNeedNewNodes(t *testing.T) {
 	t.Parallel()
 	schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
@@ -20,12 +20,13 @@ func TestBaselineCountsNeedNewNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for speaks, want := range map[uint32]bool{protocol.V4: false, protocol.V5: true} {
+	for speaks, want := range map[uint32]bool{protocol.V4: false, protocol.V5: true,
+		protocol.V6: true} {
 		synctest.Test(t, func(t *testing.T) {
 			f := startFederation(t, 1)
 			nodes := f.enrol("a", "b")
-			f.wait("c1", "protocol 5", func(s *state.State) bool { return s.Speaks() >= protocol.V5 })
-			nodes[0].speaks, nodes[1].speaks = protocol.V5, speaks
+			f.wait("c1", "protocol 6", func(s *state.State) bool { return s.Speaks() >= protocol.V6 })
+			nodes[0].speaks, nodes[1].speaks = protocol.V6, speaks
 			spec := testJob(t, 1)
 			spec.Schema, spec.MinimumCohort, spec.Protocol = schema.Encode(), 2, protocol.V2
 			f.submit(spec)
@@ -39,9 +40,10 @@ func TestBaselineCountsNeedNewNodes(t *testing.T) {
 					nodes[i].deliver("c1", task, p)
 				}
 			}
-			if task := f.tasks(nodes)[0]; len(task.Reviewed) == 0 || task.BaselineCounts != want {
-				t.Errorf("with a node of protocol %d: review %v, counts %v", speaks, task.Reviewed,
-					task.BaselineCounts)
+			if task := f.tasks(nodes)[0]; len(task.Reviewed) == 0 || task.BaselineCounts != want ||
+				task.Scorecards != (speaks == protocol.V6) {
+				t.Errorf("with a node of protocol %d: review %v, counts %v, scorecards %v", speaks,
+					task.Reviewed, task.BaselineCounts, task.Scorecards)
 			}
 		})
 	}

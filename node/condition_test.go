@@ -227,7 +227,8 @@ func TestStatusNamesPlainUpdatesOfAProtectedNode(t *testing.T) {
 		want := "no live metrics, drift, import times or canary counts, because it is a protected " +
 			"node: it has participated in a masked or private job\n" +
 			"whether its disk is nearly full, and when its training hours start\n" +
-			"updates and evaluations computed from its rows, during rounds; " +
+			"updates and evaluations computed from its rows, during rounds " +
+			"(even summed evaluations show how much nodes differ); " +
 			"sent without secure aggregation or noise for open (last on 2030-01-07)"
 		if got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)

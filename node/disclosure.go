@@ -74,7 +74,8 @@ func roundDisclosure(sent []Sent) string {
 			plain = append(plain, fmt.Sprintf("%s (last on %s)", job, s.Time.UTC().Format(time.DateOnly)))
 		}
 	}
-	const line = "updates and evaluations computed from its rows, during rounds"
+	const line = "updates and evaluations computed from its rows, during rounds " +
+		"(even summed evaluations show how much nodes differ)"
 	if len(plain) == 0 {
 		return line
 	}

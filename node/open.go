@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/sha256"
 	"path/filepath"
 	"time"
 
@@ -121,6 +122,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 		Tables: n.tables, Examples: examples.NewPool(limits), Log: n.deps.Log,
 		Rand: n.deps.Chance, Algorithm: n.deps.Algorithm, Host: n.env.host, Tensors: n.env.tensors,
 		EpochClock: n.env.epochClock, Consent: n.cfg.consent(), Personalise: n.cfg.Personalise,
+		CardSecret: sha256.Sum256(append([]byte("choir/scorecard/v1"), n.id.Key.Seed()...)),
 	}
 	n.trainer = w
 	n.openEncoders(w.Examples)

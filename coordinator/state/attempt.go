@@ -96,6 +96,8 @@ type Round struct {
 	AgainstServed bool     `json:",omitempty"`
 	// BaselineCounts is true if nodes add the counts for the baseline's metrics to their review.
 	BaselineCounts bool `json:",omitempty"`
+	// Scorecards is true if nodes also compare each reviewed model with their own baselines.
+	Scorecards bool `json:",omitempty"`
 
 	// Time records how long the round took. It is nil before protocol version 4.
 	Time *tally.Round `json:",omitempty"`

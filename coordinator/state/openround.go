@@ -375,6 +375,9 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	if r.BaselineCounts {
 		w.String("baseline")
 	}
+	if r.Scorecards {
+		w.String("scorecards")
+	}
 	return sha256.Sum256(w.Buf)
 }
 

@@ -44,7 +44,7 @@ func (j *Job) openReview(spec *choirv1.JobSpec, r *Round, c *choirv1.OpenRound) 
 	if len(c.Reviewed) == 0 {
 		return nil
 	}
-	r.BaselineCounts = c.BaselineCounts
+	r.BaselineCounts, r.Scorecards = c.BaselineCounts, c.Scorecards
 	r.Reviewed, r.AgainstServed = j.Reviewable(spec, r.Candidates, c.Sets)
 	if !slices.Equal(c.Reviewed, r.Reviewed) {
 		return fmt.Errorf("%w: round %d lists the wrong candidate models for review; expected %v",

@@ -4,6 +4,7 @@ import (
 	"choir.example/internal/basket"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -19,6 +20,10 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 		out.Baskets = &choirv1.EvaluationSum{Examples: e.Examples, Sums: e.Sums}
 	} else if !r.MadeUp && e.primaryMetric(r.Task()) != task.Unknown {
 		out.Metric, out.Baseline, why = e.Baseline.Judge(r.Task(), e.Figures(r.Task()), e.Examples)
+		out.Scorecard = e.Baseline.Scorecard.Message()
+		if out.Scorecard != nil && why.Is(reasons.TooFewEvaluated) {
+			out.Scorecard.Verdict = string(scorecard.TooFewRows)
+		}
 		// In a job without a schema, the trainers decide which examples they evaluate.
 		j := s.Jobs[r.Job]
 		fromTables := out.Baseline != nil || j != nil && len(j.MustSpec().Schema) > 0

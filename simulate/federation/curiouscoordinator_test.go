@@ -10,7 +10,6 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/fedavg"
-	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
@@ -135,8 +134,7 @@ func (c *curious) ledgers() map[string]*ledger {
 		for _, payload := range h.plain {
 			p, err := fedavg.DecodePayload(payload)
 			c.must(err)
-			job.Review = review.LayoutOf(job.Schema, len(p.Scalars)-baseline.Len(job.Schema))
-			job.BaselineCounts = true
+			job = job.ForScalars(p.Scalars, len(o.Candidates))
 		}
 		round := job.Since(h.began).Round(choirv1.RoundKind(o.RoundKind), o.Round, len(o.Candidates))
 		for name, payload := range h.plain {

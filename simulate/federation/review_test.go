@@ -75,6 +75,9 @@ func (s *shops) wantReview(settings fedavg.Settings, masked bool) {
 	if r == nil || r.Nodes != 3 || len(r.Models) != 1 {
 		s.t.Fatalf("review %+v\n%s", r, describe(job))
 	}
+	if c := job.Standing.GetScorecard(); c.GetMetric() != e.Figures[0].Key || c.Baseline == 0 {
+		s.t.Errorf("scorecard %v", c)
+	}
 	var all eval.Moments
 	for _, age := range r.Models[0].Ages {
 		all = all.Plus(age)

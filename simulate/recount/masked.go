@@ -8,8 +8,6 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/seeds"
-	"choir.example/internal/eval/baseline"
-	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
@@ -232,12 +230,7 @@ func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]
 	}
 	for _, payload := range payloads {
 		if p, err := fedavg.DecodePayload(payload); err == nil && len(p.Scalars) > 0 {
-			n := len(p.Scalars) - job.Distances(len(r.Candidates)).Len()
-			job.Review = review.LayoutOf(job.Schema, n-baseline.Len(job.Schema))
-			job.BaselineCounts = job.Review.Models > 0
-			if !job.BaselineCounts {
-				job.Review = review.LayoutOf(job.Schema, n)
-			}
+			return job.ForScalars(p.Scalars, len(r.Candidates))
 		}
 	}
 	return job

@@ -2,6 +2,7 @@ package rounds
 
 import (
 	"context"
+	"slices"
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -13,18 +14,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// needsBaselineCounts reports whether an evaluation round should ask nodes for the counts from
-// which the baseline's metrics are computed. The counts travel with the review, and so are masked
-// like it. They make an update longer, so every node that may be invited must support them.
-func (rs *Rounds) needsBaselineCounts(ctx context.Context, plan *choirv1.OpenRound) bool {
+// planBaselines decides whether an evaluation round asks nodes for scorecards, and for the counts
+// of the pooled baseline. Both travel with the review, and so are masked like it. They make an
+// update longer, so every node that may be invited must support them.
+func (rs *Rounds) planBaselines(ctx context.Context, plan *choirv1.OpenRound) {
 	s := rs.Replica.State()
 	j := s.Jobs[plan.Key.Job]
-	if j == nil || len(plan.Reviewed) == 0 || !protocol.BaselineMetrics.In(s.Speaks()) {
-		return false
+	if j == nil || len(plan.Reviewed) == 0 {
+		return
+	}
+	supported := func(f protocol.Feature) bool {
+		return f.In(s.Speaks()) && rs.allSupport(ctx, s, j, plan, f)
 	}
 	p, err := rs.ParsedJob(j)
-	return err == nil && baseline.Len(p.Schema) > 0 && !p.Declared.Family.Baskets &&
-		rs.allSupport(ctx, s, j, plan, protocol.BaselineMetrics)
+	plan.Scorecards = j.Declared().AllowsScorecards() && supported(protocol.Scorecards)
+	plan.BaselineCounts = err == nil && baseline.Len(p.Schema) > 0 && !p.Declared.Family.Baskets &&
+		(plan.Scorecards || supported(protocol.BaselineMetrics))
 }
 
 // addBaselines records the baseline's metrics in the evaluation of each float32 candidate.
@@ -45,9 +50,15 @@ func (rs *Rounds) addBaselines(
 	}
 	for i := 0; i < len(to); i += len(p.variants()) {
 		// If an evaluation is withheld, its baseline must be withheld too.
-		if to[i].Examples > 0 {
-			to[i].Baseline = baseline.Measure(p.Schema, &sum.Evaluations[i], counts).Message()
+		if to[i].Examples == 0 {
+			continue
 		}
+		b := baseline.Measure(p.Schema, &sum.Evaluations[i], counts)
+		if k := slices.Index(r.Reviewed, uint32(i)); k >= 0 && r.Scorecards {
+			at := len(sum.Scalars) - len(counts) - (len(r.Reviewed)-k)*baseline.CardLen(p.Schema)
+			b = b.WithCard(p.Schema, sum.Scalars[at:], counts, to[i].Examples, p.Declared.LeastEvaluated)
+		}
+		to[i].Baseline = b.Message()
 	}
 	return nil
 }

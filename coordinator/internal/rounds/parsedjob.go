@@ -104,7 +104,7 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 // step sizes. For an evaluation round, it also sets the number of models that the nodes compare.
 func (p *ParsedJob) forRound(r *state.Round) jobspec.Job {
 	job := p.WithSteps(r.Steps).WithReview(len(r.Reviewed), r.AgainstServed)
-	job.BaselineCounts = r.BaselineCounts
+	job.BaselineCounts, job.Scorecards = r.BaselineCounts, r.Scorecards
 	return job
 }
 

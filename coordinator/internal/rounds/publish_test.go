@@ -8,6 +8,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
@@ -155,7 +156,7 @@ func TestGatesEvaluateAnswersIfTheJobSaysSo(t *testing.T) {
 					same := gate.DistanceBetween(full, full)
 					own := gate.Scalars([]gate.Distance{gate.DistanceBetween(full, hear(-4, -2)),
 						same, same})
-					copy(u.Scalars[len(u.Scalars)-len(own):], own)
+					copy(u.Scalars[len(u.Scalars)-baseline.CardLen(m.Schema)-len(own):], own)
 				}
 				for _, node := range []string{"a", "b"} {
 					sent := *u

@@ -63,7 +63,7 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 			return nil, err
 		}
 		plan.Reviewed = rs.reviewed(ctx, plan)
-		plan.BaselineCounts = rs.needsBaselineCounts(ctx, plan)
+		rs.planBaselines(ctx, plan)
 	}
 	rs.adopt(ctx, plan)
 	if err := rs.ProposeAsLeader(ctx,

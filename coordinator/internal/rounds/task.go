@@ -27,6 +27,7 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 		t.StrategyState = r.Strategy[:]
 	}
 	t.Reviewed, t.AgainstServed, t.BaselineCounts = r.Reviewed, r.AgainstServed, r.BaselineCounts
+	t.Scorecards = r.Scorecards
 	for _, d := range r.Candidates {
 		t.Candidates = append(t.Candidates, d[:])
 	}

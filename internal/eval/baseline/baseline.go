@@ -1,6 +1,7 @@
-// Package baseline compares a release with a model that ignores its inputs: the constant
-// prediction, or popularity for a recommender. Both are evaluated on the same rows. The result is
-// for information only, and never decides whether a model is released.
+// Package baseline sends, sums and stores the comparison of a release with its baseline. Package
+// scorecard makes that comparison within nodes. Devices, older nodes and public rows have a pooled
+// baseline instead: the constant prediction, or popularity for a recommender. The result is for
+// information only, and never decides whether a model is released.
 //
 //	counts := counter.Scalars()                       // on each node
 //	b := baseline.Measure(schema, &evaluation, sum)  // on the leader; stored with the release
@@ -20,11 +21,38 @@ import (
 
 // Metrics holds a baseline's metrics; see choirv1.BaselineMetrics. The zero value means that they
 // are unknown.
-type Metrics struct{ Metric, Loss, Groups, RareGroups int64 }
+type Metrics struct {
+	Metric, Loss, Groups, RareGroups int64
+	Scorecard                        Scorecard `json:",omitzero"`
+}
+
+// Scorecard is the stored form of choirv1.Scorecard. The zero value means that there is none.
+type Scorecard struct {
+	Metric, Verdict                                      string
+	Model, Baseline, AveragePrecision, BaselinePrecision int64
+	Strongest                                            uint32
+	OffsetRemoved                                        bool
+}
+
+func scorecardOf(m *choirv1.Scorecard) Scorecard {
+	return Scorecard{m.GetMetric(), m.GetVerdict(), m.GetModel(), m.GetBaseline(),
+		m.GetAveragePrecision(), m.GetBaselinePrecision(), m.GetStrongest(), m.GetOffsetRemoved()}
+}
+
+// Message returns nil for the zero value.
+func (c Scorecard) Message() *choirv1.Scorecard {
+	if c == (Scorecard{}) {
+		return nil
+	}
+	return &choirv1.Scorecard{Metric: c.Metric, Verdict: c.Verdict, Model: c.Model,
+		Baseline: c.Baseline, Strongest: c.Strongest, OffsetRemoved: c.OffsetRemoved,
+		AveragePrecision: c.AveragePrecision, BaselinePrecision: c.BaselinePrecision}
+}
 
 // MetricsOf converts a message, which may be nil.
 func MetricsOf(m *choirv1.BaselineMetrics) Metrics {
-	return Metrics{m.GetMetric(), m.GetLoss(), m.GetGroups(), m.GetRareGroups()}
+	return Metrics{m.GetMetric(), m.GetLoss(), m.GetGroups(), m.GetRareGroups(),
+		scorecardOf(m.GetScorecard())}
 }
 
 // Message is the inverse of MetricsOf.
@@ -33,7 +61,7 @@ func (b Metrics) Message() *choirv1.BaselineMetrics {
 		return nil
 	}
 	return &choirv1.BaselineMetrics{Metric: b.Metric, Loss: b.Loss, Groups: b.Groups,
-		RareGroups: b.RareGroups}
+		RareGroups: b.RareGroups, Scorecard: b.Scorecard.Message()}
 }
 
 // Measure returns the baseline's metrics on the rows of an evaluation. `scalars` is the sum of the

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -237,7 +238,9 @@ func TestPopularitySkipsOwnedItems(t *testing.T) {
 		b.add(next, 0)
 	}
 	c := NewCounter(b.task(t))
-	c.AddTraining(b.rows)
+	known := scorecard.NewKnown(b.schema)
+	known.Add(b.rows)
+	c.SetPopularity(known)
 	c.Add(b.rows[1:], [][]int32{nil, {7}, nil, {7}})
 	got := fmt.Sprint(c.header, c.ranks[:3], c.labels[7], c.labels[9])
 	if want := "[3 3] [2 1 0] 1 2"; got != want {

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/model/task"
 )
 
@@ -65,7 +66,7 @@ func countsIn(s *schemas.Schema, scalars []int64) counts {
 	return counts{take(header), take(labels), take(classGroups), take(ranks)}
 }
 
-// Check returns an error if scalars cannot be the sum of the counts of the given number of nodes.
+// Check returns an error if scalars cannot be the sum of the cards and counts of so many nodes.
 func Check(scalars []int64, nodes int64) error {
 	outside := func(n int64) bool { return n < 0 || n > nodes*review.MaxDigit }
 	if i := slices.IndexFunc(scalars, outside); i >= 0 {
@@ -105,11 +106,10 @@ func NewCounter(t task.Task, stats *schemas.Statistics) *Counter {
 // Recommends reports whether the Counter uses training rows.
 func (c *Counter) Recommends() bool { return c.popularity != nil }
 
-// AddTraining adds a recommender's training rows. Call it before Add.
-func (c *Counter) AddTraining(rows []schemas.Row) {
-	label := c.stats.Schema().LabelPlace()
-	for _, row := range rows {
-		c.popularity[int(row[label])]++
+// SetPopularity gives a recommender's Counter the node's training labels. Call it before Add.
+func (c *Counter) SetPopularity(k *scorecard.Known) {
+	for id := range c.popularity {
+		c.popularity[id] = float32(k.Counts()[id])
 	}
 }
 

@@ -2,8 +2,10 @@ package baseline
 
 import (
 	"math"
+	"slices"
 
 	"choir.example/internal/eval"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 	"choir.example/internal/reasons"
 	"choir.example/model/task"
@@ -23,8 +25,8 @@ const (
 // of rows (see task.Values), and its first element must be known. Judge returns the metric that
 // shows the result, for the model and for the baseline. The latter is nil if it is unknown.
 //
-// `why` is nil if the model is clearly better: its lead is significant, with each group counted as
-// one row, and large enough for eval.Chance.Beaten.
+// `why` is nil if the model is clearly better. The scorecard decides, if there is one. A pooled
+// lead must be significant, with each group as one row, and large enough for eval.Chance.Beaten.
 func (b Metrics) Judge(
 	t task.Task, values []int64, rows int64,
 ) (own, base *choirv1.Figure, why *reasons.Reason) {
@@ -43,7 +45,16 @@ func (b Metrics) Judge(
 	}
 	last := len(values) - 1
 	byMetric, byLoss := b.beatenBy(own.Key, float64(values[0])/1e6, float64(values[last])/1e6)
-	switch classifies := own.Key == "auc" || own.Key == "accuracy"; {
+	classifies, name, c := own.Key == "auc" || own.Key == "accuracy", Name(own.Key), b.Scorecard
+	if i := slices.IndexFunc(metrics, func(f task.Figure) bool { return f.Key == c.Metric }); i >= 0 {
+		own, base = figure(metrics[i], c.Model), figure(metrics[i], c.Baseline)
+		byMetric, byLoss = c.Verdict == string(scorecard.Better), false
+		name = scorecard.Baseline(c.Strongest).Name(c.Metric)
+		if scorecard.Baseline(c.Strongest) != scorecard.Constant {
+			name = "the " + name + " forecast"
+		}
+	}
+	switch {
 	case b.Groups < minGroups:
 		why = reasons.New(reasons.TooFewEvaluated, format.Count(b.Groups, unit), minGroups)
 	case classifies && b.RareGroups < minRareGroups:
@@ -53,7 +64,7 @@ func (b Metrics) Judge(
 	case byLoss:
 		own, base = figure(metrics[last], values[last]), figure(metrics[last], b.Loss)
 	default:
-		why = reasons.New(reasons.AtBaseline, Name(own.Key), size)
+		why = reasons.New(reasons.AtBaseline, name, size)
 	}
 	return own, base, why
 }

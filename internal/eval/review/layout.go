@@ -56,19 +56,6 @@ type Layout struct {
 	Served bool
 }
 
-// LayoutOf infers the layout of a review from the number of integers (scalars) that encode it. It
-// returns the zero Layout if no layout has that length.
-func LayoutOf(schema *schemas.Schema, scalars int) Layout {
-	for models := 1; models <= MaxModels; models++ {
-		for _, served := range []bool{false, models > 1} {
-			if l := (Layout{schema, models, served}); l.Len() == scalars {
-				return l
-			}
-		}
-	}
-	return Layout{}
-}
-
 // Compared returns the number of new models that are compared with the served model. The new models
 // come first in the list of evaluated models.
 func (l Layout) Compared() int {

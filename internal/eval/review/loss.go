@@ -29,6 +29,9 @@ const (
 // of the item's rank for a recommender, and otherwise the cross entropy. It is not safe for
 // concurrent use.
 type Loss struct {
+	// Observe, if not nil, receives the model's outputs for the rows that Evaluate adds to a sum.
+	Observe func(rows []schemas.Row, has [][]int32, outputs []float32)
+
 	labelTask task.Task
 	predictor task.Predictor
 	stats     *schemas.Statistics
@@ -83,10 +86,10 @@ func (l *Loss) Evaluate(
 		l.x, l.y, l.out = resize(l.x, n*width), resize(l.y, n), resize(l.out, n*l.outputs)
 		l.stats.RowFeatures(batch, l.x)
 		l.stats.RowLabels(batch, l.y)
-		if l.adapter != nil {
-			l.adapter.read(batch)
+		l.Predict(batch, l.x, l.out)
+		if sum != nil && l.Observe != nil {
+			l.Observe(batch, has[:owned], l.out)
 		}
-		l.predictor.Predict(l.x, l.out)
 		task.LeaveOut(l.out, has[:owned])
 		has = has[owned:]
 		if sum != nil {
@@ -97,6 +100,19 @@ func (l *Loss) Evaluate(
 		}
 	}
 	return losses
+}
+
+// Predict writes the model's outputs for rows with the features x.
+func (l *Loss) Predict(rows []schemas.Row, x, outputs []float32) {
+	if l.adapter != nil {
+		l.adapter.read(rows)
+	}
+	l.predictor.Predict(x, outputs)
+}
+
+// Form returns the task, the statistics and the number of outputs per row that Predict uses.
+func (l *Loss) Form() (task.Task, *schemas.Statistics, int) {
+	return l.labelTask, l.stats, l.outputs
 }
 
 func resize(v []float32, n int) []float32 { return slices.Grow(v[:0], n)[:n] }

@@ -37,6 +37,8 @@ type Job struct {
 	// BaselineCounts is true if the updates of an evaluation round with a review also hold the
 	// counts for the baseline's metrics.
 	BaselineCounts bool
+	// Scorecards is true if these updates also hold a card for each reviewed model.
+	Scorecards bool
 	// Query is nil unless the job is a query. A query has no algorithm, task or protection.
 	Query *query.Plan
 
@@ -162,7 +164,7 @@ func (j Job) Distances(candidates int) gate.Layout {
 
 // reviewScalars describes and validates the scalar values that a node sends in an evaluation round.
 // The first values compare several models (see WithReview). The next values measure how much the
-// variants of a release differ in their predictions. The rest are the baseline's counts.
+// variants of a release differ in their predictions. The rest belong to package baseline.
 type reviewScalars struct {
 	review    review.Layout
 	distances gate.Layout
@@ -177,8 +179,28 @@ func (r reviewScalars) Check(scalars []int64, updates int64) error {
 
 // ForTask returns a copy of the job that is configured for the round of task t.
 func (j Job) ForTask(t *choirv1.Task) Job {
-	j.BaselineCounts = t.BaselineCounts
+	j.BaselineCounts, j.Scorecards = t.BaselineCounts, t.Scorecards
 	return j.WithSteps(t.Steps).WithReview(len(t.Reviewed), t.AgainstServed)
+}
+
+// ForScalars returns a copy of the job for an evaluation round in which a node sent these scalars.
+// The audit log does not record their layout, so it tries each one.
+func (j Job) ForScalars(scalars []int64, candidates int) Job {
+	for i := range 8 * min(candidates, review.MaxModels) {
+		with := j.WithReview(1+i/8, i&4 != 0)
+		with.BaselineCounts, with.Scorecards = i&1 != 0, i&2 != 0
+		shape := with.ShapeOf(choirv1.RoundKind_ROUND_KIND_EVALUATE, 0, candidates)
+		if shape.Scalars == len(scalars) && shape.Review.Check(scalars, 1) == nil {
+			return with
+		}
+	}
+	return j
+}
+
+// AllowsScorecards reports whether nodes may compare the job's models with their own baselines. A
+// device has too few rows, and a basket recommender's evaluation already has its baselines.
+func (d Declared) AllowsScorecards() bool {
+	return d.NodesEvaluate && !d.Devices && !d.Family.Baskets
 }
 
 // Since returns a copy of the job for one run of a recurring job. `began` is the number of the last
@@ -246,6 +268,9 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	if j.Review.Models > 0 {
 		distances := j.Distances(candidates)
 		shape.Scalars, shape.Review = j.Review.Len()+distances.Len(), reviewScalars{j.Review, distances}
+		if j.Scorecards {
+			shape.Scalars += j.Review.Models * baseline.CardLen(j.Schema)
+		}
 		if j.BaselineCounts {
 			shape.Scalars += baseline.Len(j.Schema)
 		}

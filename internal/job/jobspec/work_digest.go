@@ -57,6 +57,9 @@ func WorkDigest(t *choirv1.Task) [32]byte {
 	if t.GetBaselineCounts() {
 		w.String("baseline")
 	}
+	if t.GetScorecards() {
+		w.String("scorecards")
+	}
 	return sha256.Sum256(w.Buf)
 }
 

@@ -46,7 +46,16 @@ func TestUnlistedClassesCountAsMisses(t *testing.T) {
 		budget := fedtest.Must(examples.NewBudget("", 0))
 		budget.MaxRows = c.limit
 		round.Protocol, b.Examples = c.version, examples.NewPool(budget)
+		round.Scorecards = c.version == protocol.V6
 		u := b.do(round)
+		if round.Scorecards {
+			at := len(u.Scalars) - baseline.Len(s)
+			card := baseline.Metrics{Groups: c.rows}.WithCard(s, u.Scalars[at-baseline.CardLen(s):],
+				u.Scalars[at:], c.rows, 1).Scorecard
+			if card.Model != 500_000 || card.Baseline != 500_000 {
+				t.Errorf("%+v: scorecard %+v", c, card)
+			}
+		}
 		for _, e := range u.Evaluations {
 			base := baseline.Measure(s, &e, u.Scalars[len(u.Scalars)-baseline.Len(s):])
 			err := task.ByKind(schemas.Category).Check(&e, c.rows)

@@ -30,6 +30,8 @@ type reviewer struct {
 	evalLosses [][]float32
 
 	comparer comparer
+	scores   bool // whether each model gets a scorecard
+	cards    scorecards
 }
 
 // checkReviewed validates t.Reviewed, which lists the models for which the task requests concept
@@ -37,6 +39,8 @@ type reviewer struct {
 func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
 	n := len(t.Reviewed)
 	switch {
+	case t.Scorecards && !s.Declared.AllowsScorecards():
+		return fmt.Errorf("job %s: invalid task: this kind of job has no scorecards", t.Job.Name)
 	case n == 0 && !t.AgainstServed:
 		return nil
 	case s.Schema == nil || s.Masks().On && t.Grouping == 0:
@@ -63,6 +67,9 @@ func (w *Trainer) review(
 	}
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
 	loss, err := review.NewLossAs(m, p, r.unit)
+	if err == nil && r.scores {
+		err = r.cards.observe(w.rows, s, m, loss)
+	}
 	if err != nil {
 		return e, err
 	}
@@ -80,7 +87,7 @@ func (w *Trainer) review(
 		if inEvalWindow && t.AgainstServed {
 			kept = append(kept, losses...)
 		}
-		return cmp.Or(p.Err(), ctx.Err())
+		return cmp.Or(p.Err(), r.cards.err, ctx.Err())
 	})
 	if err != nil {
 		return e, err

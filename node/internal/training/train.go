@@ -245,7 +245,7 @@ func (w *Trainer) evaluate(
 		return nil, fmt.Errorf("the task has %d candidates to evaluate; expected 1 to %d",
 			n, fedavg.MaxParts)
 	}
-	u, r := &fedavg.Update{}, &reviewer{}
+	u, r := &fedavg.Update{}, &reviewer{scores: t.Scorecards}
 	if len(t.Reviewed) > 0 {
 		r.comparer.layout = s.Distances(len(t.Candidates))
 	}
@@ -271,10 +271,11 @@ func (w *Trainer) evaluate(
 	var err error
 	u.Scalars, err = w.finishReview(ctx, s, r)
 	u.Scalars = append(u.Scalars, r.comparer.scalars...)
+	err = cmp.Or(err, w.addCards(t, s, &r.cards, u))
 	if err != nil || !t.BaselineCounts {
 		return u, err
 	}
-	counts, err := w.baselineCounts(s, r.unit, protocol.UnlistedLabels.In(t.Protocol))
+	counts, err := w.baselineCounts(s, r, protocol.UnlistedLabels.In(t.Protocol))
 	u.Scalars = append(u.Scalars, counts...)
 	return u, err
 }

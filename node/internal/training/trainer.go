@@ -52,6 +52,8 @@ type Trainer struct {
 
 	// Personalise is the node owner's setting, or nil to follow each job's.
 	Personalise *bool
+	// CardSecret keys the rounding of masked scorecards. It never leaves the node.
+	CardSecret [32]byte
 
 	Tables        *store.Tables
 	Examples      *examples.Pool
