@@ -30,12 +30,12 @@ func NewAssessments() *Assessments { return &Assessments{seed: maphash.MakeSeed(
 // of returns the assessment of a model's live metrics (see livequality.Assess). It reuses the
 // cached result if the inputs have not changed. Callers share the result and must not modify it.
 func (c *Assessments) of(
-	model string, metric *choirv1.Figure, promised bool, today uint32,
+	model string, metric *choirv1.Figure, rareClasses bool, today uint32,
 	nodes []livequality.NodeReport,
 ) livequality.Assessment {
 	var h maphash.Hash
 	h.SetSeed(c.seed)
-	maphash.WriteComparable(&h, [...]any{metric.Key, metric.Millionths, promised, today})
+	maphash.WriteComparable(&h, [...]any{metric.Key, rareClasses, today})
 	for _, n := range nodes {
 		var figures struct {
 			days, rows, weights, values [livequality.MaxPoints]uint32
@@ -48,7 +48,13 @@ func (c *Assessments) of(
 		}
 		maphash.WriteComparable(&h, [...]string{n.Node, n.Condition.Metric})
 		maphash.WriteComparable(&h, figures)
-		for _, value := range slices.Concat(n.Condition.Popularity, n.Condition.BuyAgain) {
+		baselines := slices.Concat(n.Condition.Popularity, n.Condition.BuyAgain)
+		for _, card := range n.Condition.Cards {
+			maphash.WriteComparable(&h, card.Day)
+			maphash.WriteComparable(&h, card.OffsetRemoved)
+			baselines = append(append(baselines, card.First...), card.Second...)
+		}
+		for _, value := range baselines {
 			maphash.WriteComparable(&h, value)
 		}
 	}
@@ -56,7 +62,7 @@ func (c *Assessments) of(
 	if last, ok := last.(cachedAssessment); ok && last.inputs == h.Sum64() {
 		return last.Assessment
 	}
-	found := livequality.Assess(metric, promised, today, nodes)
+	found := livequality.Assess(metric, rareClasses, today, nodes)
 	c.byModel.Store(model, cachedAssessment{h.Sum64(), found})
 	return found
 }

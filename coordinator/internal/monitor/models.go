@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/model/task"
@@ -193,17 +194,10 @@ func (a *assessor) addLiveQuality(v *modelView) {
 	if v.Blind = cmp.Or(WhyNoMetrics(a.State), whyProtected(a.State, v.release)); v.Blind != "" {
 		return
 	}
-	atRelease := v.Promised
-	if measured, ok := a.State.Release(v.Model, v.LiveRelease); ok && v.isUnmeasured() {
-		atRelease = validationMetric(measured)
-	}
-	metric := metricOf(v.release)
-	if atRelease.GetKey() == metric.Key {
-		metric = atRelease
-	}
-	found := a.Assessments.of(v.Model, metric, metric == atRelease, livequality.DayOf(a.Now), v.series)
+	rare := v.Standing.GetMetric().GetKey() == scorecard.CrossEntropy
+	found := a.Assessments.of(v.Model, metricOf(v.release), rare, livequality.DayOf(a.Now), v.series)
 	v.Live, v.LiveRows, v.LiveNodes, v.liveWeight = found.Live, found.Rows, found.Nodes, found.Weight
-	v.LiveBaselines = found.Baselines
+	v.LiveBaselines, v.LiveScorecard = found.Baselines, found.Scorecard
 	v.Curve, v.degradations, v.Blind = found.Curve, found.Degradations, v.unreported.String()
 	if v.Live == nil && v.Blind == "" {
 		v.Blind = "no node that serves the model reports metrics"

@@ -316,7 +316,6 @@ func TestAlerts(t *testing.T) {
 		"warning baseline: *too few rows*40 groups* → import more rows": func(w *world) {
 			w.validated(810_000, 40)
 		},
-		"critical quality: *AUC is 0.500 on new rows, but was 0.810": func(w *world) { w.guess(100) },
 		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) {
 			degradation(w.Nodes[3])
 		},

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/eval"
 	"choir.example/internal/present/format"
 
 	choirv1 "choir.example/proto/choir/v1"
@@ -30,6 +29,8 @@ type Assessment struct {
 	Degradations []Degradation
 	// Baselines holds a basket recommender's baselines on the same rows as Live.
 	Baselines []*choirv1.Figure
+	// Scorecard covers those rows of Live for which nodes report a baseline. It may be nil.
+	Scorecard *choirv1.Scorecard
 }
 
 // Degradation is a drop in model quality that raises an alert.
@@ -50,10 +51,9 @@ const (
 )
 
 // Assess combines the nodes' daily values of a live metric, and detects drops in model quality. If
-// hasValue is true, `metric` also holds the validation metric that was measured at release, and
-// Assess compares the live values with it.
+// rareClasses is true, the scorecard compares cross entropies; see scorecard.HasRareClasses.
 func Assess(
-	metric *choirv1.Figure, hasValue bool, today uint32, nodes []NodeReport,
+	metric *choirv1.Figure, rareClasses bool, today uint32, nodes []NodeReport,
 ) (a Assessment) {
 	var all, recent []series
 	for _, n := range nodes {
@@ -69,12 +69,14 @@ func Assess(
 		return a
 	}
 	var live Score
+	var cards fleetCards
 	newest := a.Curve[len(a.Curve)-1].Day
 	for _, s := range recent {
 		before := live.Rows
 		for _, f := range s.newest(liveDays) {
 			if f.day+liveDays > newest {
-				live = live.Plus(f.Score)
+				live, a.Weight = live.Plus(f.byRows()), a.Weight+f.Weight
+				cards.add(s, f, newest)
 			}
 		}
 		if live.Rows > before {
@@ -84,22 +86,18 @@ func Assess(
 	value := *live.Value(metric.Key)
 	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
 		Millionths: int64(math.Round(min(value, 1e12) * 1e6))}
-	a.Weight = live.Weight
 	if recent[0].baskets {
 		a.Baselines = live.baselines()
 	}
 	a.Rows, a.Degradations = uint64(live.Rows), detectDegradations(metric, recent, value)
-	if hasValue && (len(a.Degradations) == 0 || !a.Degradations[0].Fleet) {
-		if degradation, found := belowReleaseMetric(metric, recent, value); found {
-			a.Degradations = []Degradation{degradation}
-		}
-	}
+	a.Scorecard = cards.message(metric.Key, rareClasses)
 	return a
 }
 
 // series holds the daily values of a metric that one node has reported, oldest first.
 type series struct {
 	node    string
+	report  *choirv1.ModelCondition
 	points  []point
 	baskets bool // see HasBaselines
 	// baselines[i] is the node's usual level of the metric: the median of its daily values,
@@ -125,7 +123,8 @@ func newSeries(n NodeReport, key string, today uint32) series {
 	if m.GetMetric() != key {
 		return series{}
 	}
-	s := series{node: n.Node, points: make([]point, 0, len(m.GetDays())), baskets: HasBaselines(m)}
+	s := series{node: n.Node, report: m, points: make([]point, 0, len(m.GetDays())),
+		baskets: HasBaselines(m)}
 	for i, day := range m.GetDays() {
 		value := float64(m.Values[i])
 		score := NewScore(key, value, int64(m.Rows[i]), float64(m.Weights[i]))
@@ -150,7 +149,7 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 	for _, s := range all {
 		for _, f := range s.points {
 			if ago := today + 1 - f.day; ago < uint32(len(byDay)) {
-				byDay[ago] = sum{byDay[ago].Plus(f.Score), byDay[ago].nodes + 1}
+				byDay[ago] = sum{byDay[ago].Plus(f.byRows()), byDay[ago].nodes + 1}
 			}
 		}
 	}
@@ -161,61 +160,6 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 		}
 	}
 	return points
-}
-
-// belowReleaseMetric reports a degradation if the latest live metrics of most nodes are much worse
-// than the validation metric measured at release. Unlike a comparison with earlier days, this also
-// detects a model that has never performed well on new rows.
-//
-// The tolerance is wide, because the two values are not quite comparable. For example, the
-// validation AUC is computed over all nodes together, and differences between the nodes' base rates
-// inflate it. A single node's AUC does not have that advantage.
-func belowReleaseMetric(
-	metric *choirv1.Figure, recent []series, live float64,
-) (_ Degradation, found bool) {
-	key, atRelease := metric.Key, float64(metric.Millionths)/1e6
-	limit := .7 * atRelease
-	switch {
-	case isErrorMetric(key):
-		limit = 1.5 * atRelease
-	case key == "auc":
-		limit = .5 + (atRelease-.5)/3
-	}
-	// One daily value is enough evidence for a bounded metric such as accuracy. RMSE needs three,
-	// because a single outlier can distort it.
-	minPoints := 1
-	if isErrorMetric(key) {
-		minPoints = 3
-	}
-	var values, last []float64
-	var weight float64
-	var nodes []string
-	for _, s := range recent {
-		for _, f := range s.newest(3) {
-			values, weight = append(values, f.badness), weight+f.Weight
-		}
-		last = append(last, s.last().badness)
-		if s.last().badness > badness(key, limit) {
-			nodes = append(nodes, s.node)
-		}
-	}
-	median, expected := eval.Quantile(values, .5), badness(key, atRelease)
-	noise := fleetZScore * unitStdErr(key, expected) / math.Sqrt(weight)
-	far := min(median, eval.Quantile(last, .5)) > badness(key, limit)
-	if len(values) < minPoints || atRelease <= 0 || !far ||
-		median-expected < max(minDegradation(key, expected), noise) {
-		return Degradation{}, false
-	}
-	// Most nodes have degraded, but a few large nodes can keep the combined metric within the
-	// limit. In that case the alert quotes the median node's value, which shows the problem.
-	if badness(key, live) <= badness(key, limit) {
-		live = valueOf(key, eval.Quantile(last, .5))
-	}
-	slices.Sort(nodes)
-	liveText, releaseText := format.MetricPair(live, atRelease)
-	text := fmt.Sprintf("%s is %s on new rows, but was %s at release", metric.Title,
-		liveText, releaseText)
-	return Degradation{Nodes: nodes, Fleet: true, Text: text}, true
 }
 
 // detectDegradations first tests whether the metric has worsened across all nodes together. If it

@@ -153,25 +153,16 @@ func TestAModelThatWasNeverGood(t *testing.T) {
 		for day := range uint32(3) {
 			AddPoint(m, 100+day, NewScore("auc", value, 1234, 199))
 		}
-		return Assess(&choirv1.Figure{Key: "auc", Title: "AUC", Millionths: 850_000}, true, today,
+		return Assess(&choirv1.Figure{Key: "auc", Title: "AUC"}, false, today,
 			[]NodeReport{{"a", m}, {"old", nil}})
 	}
-	a := assess(.5512, 103)
-	const want = "AUC is 0.550 on new rows, but was 0.850 at release"
-	if len(a.Degradations) != 1 || a.Degradations[0].Text != want ||
-		!slices.Equal(a.Degradations[0].Nodes, []string{"a"}) ||
-		a.Rows != 3600 || a.Nodes != 1 || a.Live.Millionths != 550_000 || len(a.Curve) != 3 {
+	a := assess(.5112, 103)
+	if a.Degradations != nil || a.Scorecard.Verdict != "not_better" ||
+		a.Rows != 3600 || a.Nodes != 1 || a.Live.Millionths != 510_000 || len(a.Curve) != 3 {
 		t.Errorf("%+v", a)
 	}
-	one := &choirv1.ModelCondition{Metric: "accuracy"}
-	AddPoint(one, 100, NewScore("accuracy", .09, 300, 300))
-	a = Assess(&choirv1.Figure{Key: "accuracy", Millionths: 635_000}, true, 100,
-		[]NodeReport{{"a", one}})
-	if len(a.Degradations) != 1 {
-		t.Errorf("one figure that is beyond doubt: %+v", a)
-	}
-	if a := assess(.75, 103); a.Degradations != nil {
-		t.Errorf("AUC .75 within nodes: %v", a.Degradations)
+	if a := assess(.75, 103); a.Scorecard.Verdict != "better" {
+		t.Errorf("AUC .75 within nodes: %v", a.Scorecard)
 	}
 	if a := assess(.55, 120); a.Degradations != nil || a.Live != nil || len(a.Curve) != 3 {
 		t.Errorf("old figures: %+v", a)

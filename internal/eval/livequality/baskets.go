@@ -14,9 +14,8 @@ func (s Score) WithBaselines(popularity, buyAgain float64) Score {
 
 // AddBaselines completes the point that AddPoint has added for a basket recommender.
 func AddBaselines(m *choirv1.ModelCondition, s Score) {
-	rounded := func(sum float64) float32 { return float32(math.Round(100*sum/s.Weight) / 100) }
-	m.Popularity = append(m.Popularity, rounded(s.Popularity))
-	m.BuyAgain = append(m.BuyAgain, rounded(s.BuyAgain))
+	m.Popularity = append(m.Popularity, rounded(m.Metric, s.Popularity/s.Weight))
+	m.BuyAgain = append(m.BuyAgain, rounded(m.Metric, s.BuyAgain/s.Weight))
 }
 
 // HasBaselines reports whether a report has valid baselines for all its points, and so is about a

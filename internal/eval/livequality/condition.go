@@ -79,6 +79,7 @@ func sanitizeModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
 			out.BuyAgain = append(out.BuyAgain, m.BuyAgain[i])
 		}
 	}
+	out.Cards = sanitizeCards(out, m.GetCards())
 	for _, d := range truncate(m.GetDrifted(), MaxDrifted) {
 		out.Drifted = append(out.Drifted, &choirv1.DriftedColumn{Column: printable(d.GetColumn()),
 			Requests: d.GetRequests(), How: printable(d.GetHow()), Percent: min(d.GetPercent(), 100),
@@ -116,13 +117,19 @@ func IsOverdue(t *choirv1.TableCondition, now time.Time) bool {
 //   - an error metric: to three significant digits
 //   - a proportion or an AUC: to two decimal places
 func AddPoint(m *choirv1.ModelCondition, day uint32, s Score) {
-	value, step := *s.Value(m.Metric), .01
-	if isErrorMetric(m.Metric) && value > 0 {
-		step = math.Pow(10, math.Floor(math.Log10(value))-2)
-	}
-	m.Days, m.Values = append(m.Days, day), append(m.Values, float32(math.Round(value/step)*step))
+	m.Days, m.Values = append(m.Days, day), append(m.Values, rounded(m.Metric, *s.Value(m.Metric)))
 	m.Rows = append(m.Rows, twoDigits(float64(s.Rows)))
 	m.Weights = append(m.Weights, twoDigits(s.Weight))
+}
+
+func rounded(metric string, value float64) float32 {
+	step := .01
+	// The average precision of a rare label can be below 0.01.
+	digits := map[string]float64{"rmse": 3, "mae": 3, "loss": 3, "average_precision": 2}[metric]
+	if digits > 0 && value > 0 {
+		step = math.Pow(10, math.Floor(math.Log10(value))+1-digits)
+	}
+	return float32(math.Round(value/step) * step)
 }
 
 func twoDigits(x float64) uint32 {

@@ -58,7 +58,13 @@ func NewScore(key string, value float64, rows int64, weight float64) Score {
 // InGroups returns the score for rows that form the given number of groups, such as orders. Rows of
 // one group are not independent, so the weight, from which standard errors follow, counts groups.
 func (s Score) InGroups(groups int) Score {
-	share := min(float64(groups)/float64(max(s.Rows, 1)), 1)
+	return s.times(min(float64(groups)/float64(max(s.Rows, 1)), 1))
+}
+
+// byRows returns the score with its rows as its weight, which is how nodes are combined.
+func (s Score) byRows() Score { return s.times(float64(s.Rows) / s.Weight) }
+
+func (s Score) times(share float64) Score {
 	return Score{s.Rows, s.Weight * share, s.Sum * share, s.Popularity * share, s.BuyAgain * share}
 }
 

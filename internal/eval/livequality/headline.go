@@ -1,0 +1,86 @@
+package livequality
+
+import (
+	"fmt"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/present/format"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// OwnerDays is the number of days that the live metrics for a node's owner cover.
+const OwnerDays = 30
+
+// The values of Headline.Source.
+const (
+	SourceLive       = "live"
+	SourceValidation = "validation"
+)
+
+// Headline compares what one node serves with its strongest baseline on the same rows. It may
+// describe a personal model, so it must stay on the node.
+type Headline struct {
+	Source       string            `json:"source"`
+	Rows         int64             `json:"rows,omitempty"` // only for live rows or baskets
+	Metric       string            `json:"metric"`         // a key, such as auc
+	Title        string            `json:"title"`
+	Served       float64           `json:"served"`
+	Baseline     float64           `json:"baseline"`
+	BaselineName string            `json:"baseline_name"`
+	Verdict      scorecard.Verdict `json:"against_baseline"`
+	// These are set only for a rare boolean label.
+	AveragePrecision  float64 `json:"average_precision,omitempty"`
+	BaselinePrecision float64 `json:"baseline_precision,omitempty"`
+	// BuyAgain is set only for a basket recommender.
+	BuyAgain *float64 `json:"buy_again,omitempty"`
+}
+
+// NewHeadline converts one node's scorecard.
+func NewHeadline(source string, kind schemas.Kind, m *choirv1.Scorecard) *Headline {
+	h := &Headline{Source: source, Metric: m.Metric, Verdict: scorecard.Verdict(m.Verdict),
+		Served: float64(m.Model) / 1e6, Baseline: float64(m.Baseline) / 1e6,
+		AveragePrecision:  float64(m.AveragePrecision) / 1e6,
+		BaselinePrecision: float64(m.BaselinePrecision) / 1e6}
+	h.BaselineName = strings.TrimPrefix(scorecard.Baseline(m.Strongest).Name(m.Metric), "each node's ")
+	for _, f := range scorecard.CardFigures(kind) {
+		if f.Key == m.Metric {
+			h.Title = f.Title
+		}
+	}
+	return h
+}
+
+// String formats the headline as one line.
+func (h Headline) String() string {
+	own, base := format.MetricPair(h.Served, h.Baseline)
+	text, unit := fmt.Sprintf("%s %s, baseline %s (%s)", h.Title, own, base, h.BaselineName), "row"
+	if h.BaselinePrecision > 0 {
+		own, base = format.MetricPair(h.AveragePrecision, h.BaselinePrecision)
+		text += fmt.Sprintf(", average precision %s, baseline %s", own, base)
+	}
+	if h.BuyAgain != nil {
+		text, unit = text+", buy-again "+format.Metric(*h.BuyAgain), "basket"
+	}
+	if h.Source == SourceLive {
+		text = fmt.Sprintf("live %s, on %s that arrived in the last %d days", text,
+			format.Count(h.Rows, unit), OwnerDays)
+	} else {
+		text += ", on this node's held-out validation " + unit + "s"
+	}
+	return text + map[scorecard.Verdict]string{scorecard.Better: ": better than the baseline",
+		scorecard.NotBetter:  ": not clearly better than the baseline",
+		scorecard.TooFewRows: ": too few " + unit + "s for a verdict"}[h.Verdict]
+}
+
+// Record holds a node's live results for choir node compare. It must stay on the node too.
+type Record struct {
+	Headline *Headline
+	// Served is the card behind Headline, and Shared its Model field without personalisation.
+	Served scorecard.Card
+	Shared scorecard.Pair
+	// OverLocal has the local model as its baseline, on the rows that arrived while there was one.
+	OverLocal scorecard.Card
+	Current   bool // whether enough of the rows arrived after the current release
+}
