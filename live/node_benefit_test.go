@@ -19,7 +19,9 @@ func TestWorth(t *testing.T) {
 	s.ended("purchase", tier.Timeout)
 	line := regexp.MustCompile(
 		`(?m)^purchase: AUC local 0\.\d{3}, federated 0\.\d{3} \(release \d+\)$`)
-	worth := func() string { return line.FindString(s.choir("node", "status", "--config", "n1.yaml")) }
+	worth := func() string {
+		return line.FindString(s.choir("node", "status", "--all", "--config", "n1.yaml"))
+	}
 	var seen string
 	eventually(t, tier.Timeout, "n1 compares the release with a model trained alone", func() error {
 		if seen = worth(); seen == "" {

@@ -44,7 +44,8 @@ func (n *Node) comparisonSample(
 	if m == nil {
 		return nodesample.Header{}, fmt.Errorf("node %s does not serve model %s", n.id.Name, name)
 	}
-	h, err := n.evaluator.Sample(ctx, m, n.live.ReleaseMark(name, version),
+	n.live.CatchUp(ctx, name)
+	h, err := n.evaluator.Sample(ctx, m, n.live.ReleaseMark(name, version), n.live.Record(name),
 		func(split nodesample.Split, batch nodesample.Rows) error {
 			if split == nodesample.Test && vectors.NeedsEncoder(m.Schema) {
 				if _, err := n.encoders.EncodeRows(m.Schema, batch.Rows); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/nodesample"
 	"choir.example/internal/eval/review"
 	"choir.example/model"
@@ -51,7 +52,8 @@ func TestTestSplitOfBaskets(t *testing.T) {
 				t.Fatal("a customer has both validation and test baskets")
 			}
 		}
-		late := fedtest.Must(g.evaluator.Sample(t.Context(), m, examples.Mark{}, nil))
+		late := fedtest.Must(g.evaluator.Sample(t.Context(), m, examples.Mark{},
+			livequality.Record{}, nil))
 		if !slices.Equal(late.Local, h.Local) {
 			t.Error("a node whose rows arrived after the release has another local model")
 		}
@@ -101,7 +103,7 @@ func TestTestRowsAreUnseen(t *testing.T) {
 			got = [2][]float64{}
 			u := examples.Unseen{Held: held, Release: release}
 			fedtest.Must(r.Seen(u, store.Train, 100, into(0)))
-			if err := r.Test(u, 100, into(1)); err != nil || !reflect.DeepEqual(got, want) {
+			if _, err := r.Test(u, 100, into(1)); err != nil || !reflect.DeepEqual(got, want) {
 				t.Errorf("held %v: training and test rows %v (%v), want %v", held, got, err, want)
 			}
 		}
@@ -136,7 +138,7 @@ func TestAComparisonSampleHasHistory(t *testing.T) {
 			Schema: job, Statistics: fedtest.Must(schemas.NewStatistics(job, sums))}
 		var got [3][]float64
 		mean, _ := job.Place("terminal_mean_7")
-		fedtest.Must(g.evaluator.Sample(t.Context(), m, release,
+		fedtest.Must(g.evaluator.Sample(t.Context(), m, release, livequality.Record{},
 			func(split nodesample.Split, batch nodesample.Rows) error {
 				for _, row := range batch.Rows {
 					got[split] = append(got[split], row[0], row[mean])

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
@@ -124,6 +125,15 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 	if len(metricTexts) > 0 {
 		lines = append(lines, fmt.Sprintf("model %s, live %s of %s: %s", m.Model, m.Metric, of,
 			strings.Join(metricTexts, "; ")))
+	}
+	for _, c := range m.Cards {
+		of := of
+		if c.OffsetRemoved {
+			of += " without this node's mean error"
+		}
+		second := scorecard.CardFigures(livequality.KindOf(m.Metric))[1].Key
+		lines = append(lines, fmt.Sprintf("model %s, %s and then each baseline, up to %s: %s %v, %s %v",
+			m.Model, of, date(c.Day), m.Metric, c.First, second, c.Second))
 	}
 	for _, d := range m.Drifted {
 		source := "new rows"

@@ -1,8 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"slices"
 
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/livemetrics"
@@ -16,6 +18,9 @@ type LocalEvaluation struct {
 	Figure  string   `json:"figure"`           // name of the metric, such as accuracy
 	Release uint64   `json:"release"`          // version of the evaluated release
 	Others  *float64 `json:"others,omitempty"` // metric of the federated model
+	// Headline compares what the node serves with its baseline: on later rows if there are enough,
+	// and otherwise on the validation rows.
+	Headline *livequality.Headline `json:"headline,omitempty"`
 	// Alone is the metric of the local model, which was trained only on this node's rows.
 	Alone *float64 `json:"alone,omitempty"`
 	// Personal is the metric of the personal model, if the node serves one.
@@ -56,7 +61,8 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	for _, r := range n.evaluator.Results() {
 		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
 			Others: r.Federated, Alone: r.Local, Personal: r.Personal, Refused: r.Refused,
-			Unjudged: r.NotEvaluated, Later: n.live.Later(r.Model), Baskets: r.Baskets})
+			Unjudged: r.NotEvaluated, Later: n.live.Later(r.Model), Baskets: r.Baskets,
+			Headline: cmp.Or(n.live.Record(r.Model).Headline, r.Headline())})
 	}
 	if n.server == nil {
 		return all
@@ -65,10 +71,17 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	// happens, for example, if the node's configuration has `alone: false`.
 	for _, used := range n.server.InUse() {
 		listed := slices.ContainsFunc(all, func(e LocalEvaluation) bool { return e.Model == used.Name })
-		if later := n.live.Later(used.Name); later != nil && !listed {
-			all = append(all, LocalEvaluation{Model: used.Name, Figure: later.Figure,
-				Release: used.Version, Later: later})
+		e := LocalEvaluation{Model: used.Name, Release: used.Version, Later: n.live.Later(used.Name),
+			Headline: n.live.Record(used.Name).Headline}
+		switch {
+		case listed || e.Later == nil && e.Headline == nil:
+			continue
+		case e.Later != nil:
+			e.Figure = e.Later.Figure
+		default:
+			e.Figure = e.Headline.Title
 		}
+		all = append(all, e)
 	}
 	return all
 }

@@ -11,7 +11,8 @@ import (
 	"io"
 
 	"choir.example/internal/basket"
-	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/predict/personal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -26,10 +27,13 @@ type Header struct {
 	// personal model, or nil if that is not trained yet or may have read the test rows.
 	Personalised bool
 	Personal     *personal.Model
-	// Reserved is true if the table has a test split for this model. Otherwise all test rows arrived
+	// Reserved is true if the test rows are the table's test split. Otherwise all test rows arrived
 	// after the release.
 	Reserved  bool
-	Truncated bool // the oldest training rows were left out to save memory
+	Truncated bool               // the oldest training rows were left out to save memory
+	Unlisted  int64              // number of further test rows, whose label the release does not list
+	Known     []float64          // the labels from which the node's baselines predict later rows
+	Live      livequality.Record // what choir node status shows
 	// Served and Local replace the rows of a basket recommender. They list the same test baskets.
 	Served, Local []basket.Outcome
 }
@@ -45,10 +49,7 @@ const (
 )
 
 // Rows holds rows of the release's schema.
-type Rows struct {
-	Rows []schemas.Row
-	Has  [][]int32 // for a recommender, the items that each row's customer already had
-}
+type Rows = scorecard.Batch
 
 // Sample is what a node provides for one comparison.
 type Sample struct {
@@ -94,5 +95,6 @@ func Read(r io.Reader) (*Sample, error) {
 		}
 		to := &s.Splits[f.Split]
 		to.Rows, to.Has = append(to.Rows, f.Batch.Rows...), append(to.Has, f.Batch.Has...)
+		to.Naive = append(to.Naive, f.Batch.Naive...)
 	}
 }

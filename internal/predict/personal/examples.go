@@ -145,22 +145,6 @@ func Predict(
 	return outputs, y
 }
 
-// Evaluate evaluates a release on rows and returns the sums from which its task's metrics are
-// computed. The `adjust` callback is optional, and may modify the outputs before they are
-// evaluated.
-func Evaluate(
-	m *model.Model, t task.Task, p task.Predictor, rows []schemas.Row,
-	adjust func([]schemas.Row, []float32),
-) (sum model.Evaluation) {
-	eachBatch(m, p, rows, new([]float32), func(rows []schemas.Row, out, y []float32) {
-		if adjust != nil {
-			adjust(rows, out)
-		}
-		sum.Add(t.Measure(out, y))
-	})
-	return sum
-}
-
 // binned holds rows whose values have been replaced by bin numbers.
 type binned struct {
 	all   []uint8

@@ -61,7 +61,13 @@ func (d *depot) adapt(t *testing.T, training, validation int) *Model {
 func (d *depot) served(t *testing.T, adjust func([]schemas.Row, []float32)) (_, width float64) {
 	labelTask, err := task.OfModel(d.release)
 	must(t, err)
-	sums := Evaluate(d.release, labelTask, d, d.draw(5000), adjust)
+	var sums model.Evaluation
+	eachBatch(d.release, d, d.draw(5000), new([]float32), func(rows []schemas.Row, out, y []float32) {
+		if adjust != nil {
+			adjust(rows, out)
+		}
+		sums.Add(labelTask.Measure(out, y))
+	})
 	values := task.Values(labelTask, &sums)
 	return float64(values[2]) / 1e6, float64(values[3]) / 1e6
 }

@@ -4,6 +4,9 @@ import "choir.example/internal/eval/scorecard"
 
 // baselines returns what a node can predict from its training and validation rows without a model.
 func (s scorer) baselines(n *node) []scorecard.Predictor {
+	if n.known != nil {
+		return s.Baselines(n.known)
+	}
 	known := scorecard.NewKnown(s.data.Schema)
 	known.Series = n.naive != nil
 	known.Add(pick(s.data.TrainRows, n.train))
@@ -29,6 +32,8 @@ func (s scorer) baselineScores(f *fleet) []scorecard.Scores {
 // BaselineDescription describes what the baseline predicts.
 func (r *Result) BaselineDescription() string {
 	switch {
+	case r.Release != nil && r.Release.Recorded:
+		return r.Release.Live.BaselineName
 	case r.Series != nil && r.Series.best != scorecard.Constant:
 		return "the " + r.Series.best.Name(r.Metric) + " forecast of each series"
 	case r.Metric == "rmse":

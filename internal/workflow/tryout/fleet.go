@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/simulate/dataset"
 )
 
@@ -41,6 +42,8 @@ type node struct {
 	trainVal, testRecords []*record
 	naive                 []history.Naive // for the test rows of time series
 	unlisted              int64           // number of further test rows, whose label the schema does not list
+	// known, if not nil, replaces the training and validation rows as the source of the baselines.
+	known *scorecard.Known
 }
 
 // shard holds all rows of one node.

@@ -10,6 +10,8 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/series"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/nodesample"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
@@ -26,12 +28,19 @@ type Release struct {
 	Version uint64 `json:"release"`
 	// Reserved is true for a test split, and false if the test rows are newer than the release.
 	Reserved bool `json:"test_split"`
+	// Live is the headline of choir node status, if enough later rows have arrived. Recorded is true
+	// if all metrics were recorded with it, so that no model was trained for the comparison.
+	Live     *livequality.Headline `json:"headline,omitempty"`
+	Recorded bool                  `json:"recorded"`
 	// Local lists the local models, and Chosen names the best one on the validation rows.
 	Local  []LocalModel `json:"alone_models,omitempty"`
 	Chosen string       `json:"alone_model,omitempty"`
 
-	retrained, truncated bool // the personal model is not the served one; see Header.Truncated
+	retrained, truncated bool  // the personal model is not the served one; see Header.Truncated
+	localRows            int64 // the recorded rows on which a local model was scored
 }
+
+const jobsModel = "the job's model"
 
 // LocalModel holds the test metrics of one kind of local model.
 type LocalModel struct {
@@ -57,8 +66,11 @@ func CompareRelease(
 	r := newResult(c)
 	r.Nodes, r.Best = 1, fmt.Sprint("release ", s.Version)
 	r.Release = &Release{Node: s.Node, Model: m.Name, Version: s.Version, Reserved: s.Reserved,
-		truncated: s.Truncated}
+		truncated: s.Truncated, Live: s.Live.Headline}
 	switch {
+	case !predictor.IsBaskets(m) && needsRecord(s):
+		r.concludeFromRecord(schema, s.Live)
+		return r, nil
 	case len(s.Splits[nodesample.Test].Rows)+len(s.Served) == 0:
 		return nil, usererr.WithHint(fmt.Errorf("there are too few test rows to compare the models: "+
 			"node %s has none that release %d of %s has not seen", s.Node, s.Version, m.Name),
@@ -94,6 +106,9 @@ func CompareRelease(
 	alone := r.selectLocal()
 	r.Release.Chosen, r.Models = alone.names[0], []*Model{r.BestModel}
 	r.conclude(f, alone, r.BestModel.baselineScores(f))
+	if live := s.Live.Headline; live != nil {
+		r.AgainstBaseline = live.Verdict
+	}
 	return r, nil
 }
 
@@ -113,15 +128,25 @@ func (c Config) fleetOf(s *nodesample.Sample) *fleet {
 	d := &dataset.Dataset{Schema: c.Schema, Tables: c.Schema.Tables(),
 		ValidationHas: s.Splits[nodesample.Validation].Has, TestHas: s.Splits[nodesample.Test].Has}
 	n := node{name: s.Node, trainVal: slices.Concat(train, validation),
-		testRecords: records(nodesample.Test)}
+		testRecords: records(nodesample.Test), naive: s.Splits[nodesample.Test].Naive,
+		unlisted: s.Unlisted}
+	if !s.Reserved && s.Known != nil {
+		n.known = scorecard.NewKnown(c.Schema)
+		n.known.Series = n.naive != nil
+		row := make(schemas.Row, c.Schema.Values())
+		for _, label := range s.Known {
+			row[c.Schema.LabelPlace()] = label
+			n.known.Add([]schemas.Row{row})
+		}
+	}
 	n.train, n.validation = appendRows(&d.TrainRows, train), appendRows(&d.ValidationRows, validation)
 	n.test = appendRows(&d.TestRows, n.testRecords)
 	all, f := slices.Concat(n.trainVal, n.testRecords), &fleet{data: d, nodes: []node{n}}
 	f.evaluated = f.nodes
 	markGroups(c.Schema, all)
-	if series := c.findSeries(all); series != nil && !s.Reserved {
-		f.series = series
-		f.forecast(c.Schema, all)
+	if found := c.findSeries(all); found != nil && n.naive != nil {
+		horizon, _ := schemas.HorizonAndStep(c.Schema.History)
+		f.series, found.Horizon = found, series.Format(horizon)
 	}
 	return f
 }
@@ -170,7 +195,7 @@ func localCandidates(d *dataset.Dataset, m *model.Model, s *nodesample.Sample) [
 	if err != nil || listed {
 		return all
 	}
-	c := candidate{name: "the job's model", job: job.Defaults()}
+	c := candidate{name: jobsModel, job: job.Defaults()}
 	c.job.Architecture, c.job.Inputs, c.job.Head = own.Architecture, own.Inputs, own.Head
 	c.job.Local, c.job.Architecture.Frozen = own.Local, nil
 	return append(all, c)

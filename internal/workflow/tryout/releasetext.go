@@ -13,6 +13,9 @@ func (r *Result) releaseSummary() string {
 	if r.Slices != nil {
 		return head + format.Count(r.Slices[0].Baskets, "test basket")
 	}
+	if r.Release.Recorded {
+		return head + format.Count(r.Rows.Test, "test row")
+	}
 	return head + fmt.Sprintf("%d rows for training, %d for validation and %d for testing",
 		r.Rows.Train, r.Rows.Validation, r.Rows.Test)
 }
@@ -24,8 +27,21 @@ func (r *Result) releaseNotes() []string {
 		source = "The test baskets are the newest of half of the customers, and any since the release."
 	} else if r.Release.Reserved {
 		source = "The test rows are the table's test split."
+	} else if r.Release.Recorded {
+		source = "The test rows were scored as they arrived, by the models that the node had then."
 	}
 	all := []string{source + " They neither trained nor selected a model."}
+	if live := r.Release.Live; live != nil {
+		all = append(all, fmt.Sprintf("As in choir node status: %s.", live))
+		if r.Slices == nil && format.Metric(live.Served) != r.BestModel.Federated.String() {
+			all = append(all, "That is what the node delivered day by day. The table instead scores "+
+				"fixed models on all test rows at once.")
+		}
+	}
+	if r.Release.Recorded && r.Release.localRows < int64(r.Rows.Test) {
+		all = append(all, fmt.Sprintf("The local model and the gain over it cover %d of these rows.",
+			r.Release.localRows))
+	}
 	if r.Release.retrained {
 		all = append(all, "The personal model was trained for this comparison, without the test rows.")
 	}
@@ -58,7 +74,7 @@ func (r *Result) ReleaseTable() [][]any {
 		rows = append(rows, []any{"federated, without personalisation", r.BestModel.Shared})
 	}
 	for _, m := range r.Release.Local {
-		if m.Name == r.Release.Chosen {
+		if m.Name == r.Release.Chosen && !r.Release.Recorded {
 			m.Name += " (best on the validation rows)"
 		}
 		rows = append(rows, []any{"local: " + m.Name, m.Metrics})

@@ -1,13 +1,16 @@
 package acceptance
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 	"weak"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/review"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/personal"
@@ -175,15 +178,7 @@ func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows in
 		return 0, 0, err
 	}
 	defer rows.Close()
-	loss, err := review.NewLoss(m, e.Server.Predictor(m), m.Statistics)
-	if err != nil {
-		return 0, 0, err
-	}
-	served, err := measure(m, loss, rows, hiddenInputs{})
-	if err != nil {
-		return 0, 0, err
-	}
-	own, err := e.measurePersonal(m, rows)
+	now, err := e.scoreValidation(m, rows)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -192,15 +187,16 @@ func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows in
 		if w.Baskets != nil {
 			w.Baskets, w.Local = nil, nil
 		}
-		w.Metric, w.Release = served.metric.Title, version
-		w.Federated, w.Personal = served.value, own
+		w.Metric, w.Release = now.Metric, version
+		w.Federated, w.Personal = now.Federated, now.Personal
+		w.SharedLine, w.PersonalLine = now.SharedLine, now.PersonalLine
 		w.setNotEvaluated(why)
 	}
-	was := known.String() + known.NotEvaluated
+	was := fmt.Sprint(known.String(), known.Headline(), known.NotEvaluated)
 	note(&known)
 	// Save the result to disk only if the text shown in the node's status has changed. Most
 	// evaluations change the metrics too little to alter that text.
-	if known.String()+why != was {
+	if fmt.Sprint(known.String(), known.Headline(), why) != was {
 		e.updateResult(name, note)
 	}
 	if why == "" {
@@ -217,24 +213,43 @@ func (e *Evaluator) PersonalModel(m *model.Model) *personal.Model {
 	return e.Personal(m)
 }
 
-// measurePersonal returns the metric of a release's personal model. It returns nil if there is no
-// personal model or the metric is undefined on the rows.
-func (e *Evaluator) measurePersonal(m *model.Model, from *examples.Reader) (*float64, error) {
-	own := e.PersonalModel(m)
-	if own == nil {
-		return nil, nil
+// Adapts reports whether the node's settings give a release in use a personal model.
+func (e *Evaluator) Adapts(m *model.Model) bool {
+	return personal.SupportsModel(m) && e.Personalises(e.Basis(m.Name))
+}
+
+// scoreValidation scores a release, its personal model and the baselines on the validation rows.
+func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Result, _ error) {
+	s, err := scorecard.For(m)
+	known, kind := scorecard.NewKnown(m.Schema), m.Schema.LabelColumn().Kind
+	if err = cmp.Or(err, from.NewestTrainingLabels(known.Add)); err != nil {
+		return r, err
 	}
-	labelTask, err := task.OfModel(m)
-	if err != nil {
-		return nil, err
+	sheet, p := s.NewSheet(known), e.Server.Predictor(m)
+	models := []scorecard.Predictor{scorecard.Shared(p)}
+	if own := e.PersonalModel(m); own != nil {
+		models = append(models, scorecard.CrossValidated(p, own))
 	}
-	var sum model.Evaluation
-	err = from.Validation(func(rows []schemas.Row, _ [][]int32) {
-		sum.Add(personal.Evaluate(m, labelTask, e.Server.Predictor(m), rows,
-			own.AdjustCrossValidated))
+	unlisted, failed := from.Unlisted()
+	err = from.Validation(func(rows []schemas.Row, has [][]int32) {
+		b, err := from.ScoredBatch(rows, has)
+		failed = cmp.Or(failed, err)
+		sheet.Add(b, models...)
 	})
-	if values := task.Values(labelTask, &sum); values != nil {
-		return fromMillionths(values[0]), err
+	var values [2]*float64 // without misses, like the local model's
+	for i := range models {
+		if all := task.Values(s.Task, new(sheet.Evaluation(i))); all != nil {
+			values[i] = fromMillionths(all[0])
+		}
 	}
-	return nil, err
+	sheet.AddMisses(unlisted)
+	var lines [2]*livequality.Headline
+	for i := range models {
+		if c := sheet.Card(i); c.Weight > 0 {
+			lines[i] = livequality.NewHeadline(livequality.SourceValidation, kind, c.Message(kind,
+				scorecard.HasRareClasses(kind, known.Counts()), scorecard.ValidationConfidence))
+		}
+	}
+	return Result{Metric: s.Task.Figures()[0].Title, Federated: values[0], Personal: values[1],
+		SharedLine: lines[0], PersonalLine: lines[1]}, cmp.Or(err, failed)
 }

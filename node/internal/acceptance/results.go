@@ -11,6 +11,9 @@ import (
 	"strings"
 	"sync"
 
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/sealedfile"
@@ -26,6 +29,9 @@ type Result struct {
 	Federated *float64 `json:"others,omitempty"`   // metric of the release
 	Local     *float64 `json:"alone,omitempty"`    // metric of the local model
 	Personal  *float64 `json:"personal,omitempty"` // metric of the personal model
+	// SharedLine and PersonalLine put Federated and Personal beside the baseline; see Headline.
+	SharedLine   *livequality.Headline `json:"shared_line,omitempty"`
+	PersonalLine *livequality.Headline `json:"personal_line,omitempty"`
 	// Baskets holds all metrics of a basket recommender, on the node's newest baskets.
 	Baskets *metricfmt.Baskets `json:"baskets,omitempty"`
 	// Refused is the latest release that the node rejected for performing worse on the node's rows.
@@ -33,6 +39,24 @@ type Result struct {
 	// NotEvaluated explains why the node's validation rows cannot be used to evaluate releases, and
 	// how to fix that.
 	NotEvaluated string `json:"unjudged,omitempty"`
+}
+
+// Headline returns the result of the model that the node serves, or nil if there is none.
+func (w Result) Headline() *livequality.Headline {
+	switch {
+	case w.Federated == nil:
+		return nil
+	case w.Baskets != nil:
+		b := w.Baskets.All
+		score := livequality.NewScore("ndcg@10", b.Served, b.Baskets, float64(b.Baskets))
+		h := livequality.NewHeadline(livequality.SourceValidation, schemas.ID,
+			scorecard.LiveMessage(schemas.ID, false, []scorecard.Live{score.Beside(b.Popularity)}))
+		h.BuyAgain = b.BuyAgain
+		return h
+	case w.Personal != nil:
+		return w.PersonalLine
+	}
+	return w.SharedLine
 }
 
 func (w Result) isEmpty() bool {

@@ -9,8 +9,8 @@ import (
 
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/nodesample"
-	"choir.example/internal/predict/personal"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/node/internal/examples"
@@ -31,9 +31,10 @@ const (
 // training. Rows after `arrival` are newer than the release. Test rows keep their texts.
 // Sample saves no result, so it affects neither what the node serves nor what it sends.
 func (e *Evaluator) Sample(
-	ctx context.Context, m *model.Model, arrival examples.Mark,
+	ctx context.Context, m *model.Model, arrival examples.Mark, live livequality.Record,
 	add func(nodesample.Split, nodesample.Rows) error,
 ) (h nodesample.Header, err error) {
+	h.Live = live
 	known := e.results.get(m.Name)
 	rows, err := e.RowsFor(m.Schema, Basis{Train: known.Basis.Train})
 	if err != nil {
@@ -58,10 +59,21 @@ func (e *Evaluator) Sample(
 		h.Served, h.Local, err = e.testBaskets(ctx, m, rows, known.Basis, arrival)
 		return h, cmp.Or(rows.Err(), err)
 	}
-	// With histories, the rows of a test split are inputs of later training rows.
-	h.Reserved = rows.Snapshot().Count(store.Held) > 0 && !m.Schema.Gathers() &&
+	err = rows.Earlier(arrival, false, func(some []schemas.Row) error {
+		for _, row := range some {
+			h.Known = append(h.Known, row[m.Schema.LabelPlace()])
+		}
+		return nil
+	})
+	if err != nil {
+		return h, err
+	}
+	// Later rows are preferred if a local model has been scored on them, or can be. With histories,
+	// the rows of a test split are inputs of later training rows.
+	later := live.OverLocal.Rows >= livequality.MinRows || live.Current && h.Known != nil
+	h.Reserved = !later && rows.Snapshot().Count(store.Held) > 0 && !m.Schema.Gathers() &&
 		m.Schema.History == nil
-	h.Personalised = personal.SupportsModel(m) && e.Personalises(known.Basis)
+	h.Personalised = e.Adapts(m)
 	if h.Reserved {
 		h.Personal = e.PersonalModel(m)
 	}
@@ -77,7 +89,11 @@ func (e *Evaluator) Sample(
 		_, err = rows.Seen(u, store.Validation, min(limit/4, maxRows), to(nodesample.Validation))
 	}
 	if err == nil {
-		err = rows.Test(u, min(limit/4, maxRows), to(nodesample.Test))
+		h.Unlisted, err = rows.Test(u, min(limit/4, maxRows),
+			func(some []schemas.Row, has [][]int32) error {
+				b, err := rows.ScoredBatch(some, has)
+				return cmp.Or(err, add(nodesample.Test, b))
+			})
 	}
 	return h, cmp.Or(rows.Err(), err)
 }

@@ -45,20 +45,21 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 // Arrivals passes newly arrived training and validation rows to the callback. It selects the rows
 // that arrived between two bounds: the position `after` and the time `before`. Both bounds are
 // exclusive. If there are more than maxRows such rows, it passes only the newest. A row that
-// replaces an existing row does not count as new.
+// replaces an existing row does not count as new. Rows whose label the schema does not list are
+// only counted.
 //
 // For a recommender's table, the callback also receives each customer's earlier items (`has`).
 func (r *Reader) Arrivals(
 	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,
-) error {
+) (unlisted int64, _ error) {
 	f := filter{part: trainAndValidation, from: earliest, first: after.Arrived,
 		firstPosition: after.Place + 1,
 		until:         before.Unix() - 1}
 	s, err := r.newest(f, maxRows)
 	if err != nil || s.n == 0 {
-		return err
+		return 0, err
 	}
-	return s.each(true, do)
+	return int64(s.unlisted), s.each(true, do)
 }
 
 // OrderCache caches the time order of a table's blocks between readers. It holds no row values. The

@@ -19,13 +19,14 @@ func TestEachRowArrivesOnce(t *testing.T) {
 			check(t, err)
 			defer r.Close()
 			var got []int
-			check(t, r.Arrivals(mark, time.Now().Add(time.Hour), maxRows,
+			_, failed := r.Arrivals(mark, time.Now().Add(time.Hour), maxRows,
 				func(rows []schemas.Row, _ [][]int32) error {
 					for _, row := range rows {
 						got = append(got, int(row[0]))
 					}
 					return nil
-				}))
+				})
+			check(t, failed)
 			slices.Sort(got)
 			if !slices.Equal(got, want) {
 				t.Errorf("%s: got %d rows, want %d", what, len(got), len(want))

@@ -83,13 +83,13 @@ func TestRowsArriveWhenTheyMature(t *testing.T) {
 		arrivals := func() (got []int) {
 			time.Sleep(time.Hour)
 			r := d.reader(review.Window{}, review.Window{})
-			check(t, r.Arrivals(mark, time.Now(), 100, func(rows []schemas.Row, _ [][]int32) error {
+			_, err := r.Arrivals(mark, time.Now(), 100, func(rows []schemas.Row, _ [][]int32) error {
 				for _, row := range rows {
 					got = append(got, int(row[0]))
 				}
 				return nil
-			}))
-			var err error
+			})
+			check(t, err)
 			mark, err = r.LastArrival()
 			check(t, err)
 			return got

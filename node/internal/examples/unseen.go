@@ -52,10 +52,13 @@ func (r *Reader) Seen(
 
 // Test passes the newest maxRows test rows to the callback, except for groups that also have other
 // rows. Texts are not replaced by vectors, because the table caches none for its test split.
-func (r *Reader) Test(u Unseen, maxRows int, do func([]schemas.Row, [][]int32) error) error {
+// Rows whose label the schema does not list are only counted.
+func (r *Reader) Test(
+	u Unseen, maxRows int, do func([]schemas.Row, [][]int32) error,
+) (unlisted int64, _ error) {
 	from, err := r.startOf(r.train)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	f := filter{part: store.Held, from: from, until: noDeadline}
 	if !u.Held {
@@ -63,15 +66,15 @@ func (r *Reader) Test(u Unseen, maxRows int, do func([]schemas.Row, [][]int32) e
 	}
 	s, err := r.newest(f, maxRows)
 	if err != nil || s.n == 0 {
-		return err
+		return 0, err
 	}
 	straddles, err := s.straddlingTest(u)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	s.skip = func(block, i int) bool { return !u.isTest(r, block, i) || straddles(r.batch.Row(i)) }
 	s.asTexts = true
-	return s.each(true, do)
+	return int64(s.unlisted), s.each(true, do)
 }
 
 // straddlingTest returns a function that reports whether the group of one of the selected rows, as

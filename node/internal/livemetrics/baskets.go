@@ -42,9 +42,6 @@ func (g *scorer) measureBaskets(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (Period, error) {
 	p, until := Period{Day: d, Release: g.version}, d.Add(day).Unix()-1
-	if found, err := from.HasArrivals(after, until); !found {
-		return p, err
-	}
 	done, err := g.evaluator.ClaimLog(ctx)
 	if err != nil {
 		return p, err
@@ -60,7 +57,8 @@ func (g *scorer) measureBaskets(
 	p.Baskets = basketTotals{Count: sum.Examples, Hits: sum.Correct}
 	copy(p.Baskets.Sums[:], sum.Sums)
 	if m := p.Baskets.metrics(); m != nil {
-		p.Shared = livequality.ScoreOf(g.labelTask, &sum).WithBaselines(m.All.Popularity, *m.All.BuyAgain)
+		p.Shared = livequality.ScoreOf(g.Task, &sum).WithBaselines(m.All.Popularity, *m.All.BuyAgain)
+		p.Cards.Served = p.Shared.Beside(m.All.Popularity)
 	}
 	return p, from.Err()
 }

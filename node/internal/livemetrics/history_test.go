@@ -1,12 +1,14 @@
 package livemetrics
 
 import (
+	"encoding/json"
 	"slices"
 	"testing"
 	"time"
 
 	"choir.example/internal/eval/drift"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/node/internal/examples"
 )
 
@@ -61,5 +63,25 @@ func TestSkewIsReportedBeforeOtherDrift(t *testing.T) {
 		"m": {Columns: []Columns{{Day: now, Requests: true, Columns: columns}}}}}
 	if got := w.Condition("m").Drifted; len(got) != livequality.MaxDrifted || got[0].Column != "late" {
 		t.Errorf("%v", got)
+	}
+}
+
+// An older version left 49 outcomes without a card. The card of the 50th would describe one row.
+func TestCardsCoverTheirWholePoint(t *testing.T) {
+	var h history
+	const saved = `{"metric":"rmse","pending":{"score":{"rows":49,"weight":49,"sum":49},"release":1}}`
+	if err := json.Unmarshal([]byte(saved), &h); err != nil {
+		t.Fatal(err)
+	}
+	for i, rows := range []int64{1, 50, 50, 50, 50} {
+		card := scorecard.Card{Rows: rows, Weight: 1, Baselines: []scorecard.Pair{{}}}
+		h.open = &Period{Day: time.Unix(0, 0).AddDate(0, 0, i), Release: 1,
+			Shared:   livequality.NewScore("rmse", 1, rows, float64(rows)),
+			reported: sharedCard{Card: card, Outcomes: rows}}
+		h.addPoint()
+		w := &Monitor{Deps: Deps{Now: time.Now}, byModel: map[string]history{"m": h}}
+		if c := w.Condition("m"); len(c.Days) != i+1 || len(c.Cards) != min(i, 3) {
+			t.Errorf("day %d: %v", i, c)
+		}
 	}
 }

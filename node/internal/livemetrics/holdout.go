@@ -5,12 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/model"
 )
 
-const laterDays = 30
+const laterDays = livequality.OwnerDays
 
 // Later holds a comparison of a node's models on the rows that arrived in the last 30 days. Each
 // model is evaluated only on rows that are newer than the model, and so were not used to train or
@@ -34,8 +35,7 @@ type Later struct {
 // arrived.
 func (w *Monitor) Later(name string) *Later {
 	h, _ := w.historyOf(name)
-	periods := slices.DeleteFunc(slices.Clone(h.all()),
-		func(p Period) bool { return w.Now().Sub(p.Day) > laterDays*day })
+	periods := w.recent(h)
 	if len(periods) == 0 {
 		return nil
 	}
@@ -67,6 +67,12 @@ func (w *Monitor) Later(name string) *Later {
 		l.Personal = sum.Personal.Value(h.Metric)
 	}
 	return l
+}
+
+// recent returns a copy of the periods of the last laterDays days.
+func (w *Monitor) recent(h history) []Period {
+	return slices.DeleteFunc(slices.Clone(h.all()),
+		func(p Period) bool { return w.Now().Sub(p.Day) > laterDays*day })
 }
 
 // served returns the named model's release that is in use, or nil if there is none.

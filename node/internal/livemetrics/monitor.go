@@ -79,6 +79,7 @@ type modelState struct {
 	day       time.Time
 	notBefore time.Time // earliest time at which new rows trigger an evaluation
 
+	prior            prior
 	reference        reference
 	requestsCompared time.Time // when prediction requests were last checked for drift
 }
@@ -136,6 +137,16 @@ func (w *Monitor) Refresh(ctx context.Context) {
 		func(name string, _ *modelState) bool { return w.served(name) == nil })
 }
 
+// CatchUp evaluates a served model on its new rows now, however long that takes.
+func (w *Monitor) CatchUp(ctx context.Context, name string) {
+	w.measuring.Lock()
+	defer w.measuring.Unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	w.interrupt.Store(&cancel)
+	w.update(ctx, name)
+}
+
 func (w *Monitor) refresh(ctx context.Context, name string) {
 	l, rows := w.stateOf(name), w.Evaluator.TableVersion(name)
 	start, today := time.Now(), dayOf(w.Now())
@@ -143,6 +154,9 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 		// Rows have been removed from the table. Discard the cached column distributions, because
 		// they may contain values from those rows.
 		l.reference = reference{}
+	}
+	if p := l.prior; p.from != nil && (p.from.Err() != nil || p.release != w.served(name)) {
+		l.prior = prior{}
 	}
 	// Return before WasAsked, which reports each request only once.
 	if start.Before(l.notBefore) {
@@ -291,7 +305,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		h.Release, h.ReleaseMark = version, h.Mark
 		h.dropOtherColumns(m.Schema)
 	}
-	h.setMetric(g.labelTask.Figures()[0], predictor.IsBaskets(m))
+	h.setMetric(g.Task.Figures()[0], predictor.IsBaskets(m))
 	h.syncImports(imports)
 	// An erasure has destroyed the personal or local model since today's rows were scored. Today's
 	// scores can no longer be recomputed, so finalise them.

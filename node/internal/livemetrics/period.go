@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/predict/personal"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
@@ -34,6 +35,10 @@ type Period struct {
 	Local    livequality.Score `json:"alone,omitzero"`
 	// Baskets is set for a basket recommender. Shared then scores its served recommendations.
 	Baskets basketTotals `json:"baskets,omitzero"`
+	// Cards is empty in periods that an older version saved.
+	Cards ownCards `json:"cards,omitzero"`
+
+	reported sharedCard // moves to history.Pending when the period closes
 }
 
 // models is a pair of flags that say whether a personal model and a local model are evaluated in
@@ -49,14 +54,16 @@ func (p Period) mergesWith(o Period) bool {
 func (p Period) plus(o Period) Period {
 	p.Shared, p.Personal = p.Shared.Plus(o.Shared), p.Personal.Plus(o.Personal)
 	p.Local, p.Baskets = p.Local.Plus(o.Local), p.Baskets.plus(o.Baskets)
+	p.Cards = p.Cards.plus(o.Cards)
 	return p
 }
 
 // scorer holds the models that are evaluated together on the same rows.
 type scorer struct {
+	scorecard.Scorer
+	prior     *prior
 	release   *model.Model
 	version   uint64
-	labelTask task.Task
 	predictor *checkedPredictor
 	personal  *personal.Model // nil if the node has no personal model
 	local     *model.Model    // nil if the node has no local model
@@ -65,14 +72,14 @@ type scorer struct {
 }
 
 func (w *Monitor) newScorer(m *model.Model, version uint64) (g scorer, err error) {
+	g = scorer{release: m, version: version, evaluator: w.Evaluator, prior: &w.stateOf(m.Name).prior}
 	if predictor.IsBaskets(m) {
-		return scorer{release: m, version: version, labelTask: task.ByKind(basket.Kind),
-			evaluator: w.Evaluator}, nil
+		g.Task = task.ByKind(basket.Kind)
+		return g, nil
 	}
-	g = scorer{release: m, version: version, pause: w.Server.Pauser(),
-		predictor: &checkedPredictor{Predictor: w.Server.Predictor(m)},
-		personal:  w.Evaluator.PersonalModel(m), local: w.Evaluator.LocalModel(m)}
-	g.labelTask, err = task.OfModel(m)
+	g.pause, g.predictor = w.Server.Pauser(), &checkedPredictor{Predictor: w.Server.Predictor(m)}
+	g.personal, g.local = w.Evaluator.PersonalModel(m), w.Evaluator.LocalModel(m)
+	g.Scorer, err = scorecard.For(m)
 	return g, err
 }
 
@@ -99,39 +106,80 @@ func (c *checkedPredictor) Predict(x, outputs []float32) {
 func (g *scorer) measure(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (p Period, err error) {
+	p = Period{Day: d, Release: g.version}
+	if found, err := from.HasArrivals(after, d.Add(day).Unix()-1); !found {
+		return p, err
+	}
 	if predictor.IsBaskets(g.release) {
 		return g.measureBaskets(ctx, from, after, d)
 	}
-	var shared, adapted, local model.Evaluation
-	localTask, localPredictor := g.labelTask, task.Predictor(nil)
-	if g.local != nil {
-		if localTask, err = task.OfModel(g.local); err != nil {
-			return p, err
-		}
+	if err := g.updatePrior(ctx, from, after); err != nil {
+		return p, err
 	}
-	m, groups := g.release, schemas.NewGroupCounter(g.release.Schema)
-	err = from.Arrivals(after, d.Add(day), maxRows, func(rows []schemas.Row, has [][]int32) error {
+	return g.measureRows(ctx, from, after, p)
+}
+
+// predictors returns the shared model and its variants, and the indices of two of them.
+func (g *scorer) predictors() (all []scorecard.Predictor, reported, served int) {
+	all = append(all, scorecard.Shared(g.predictor))
+	if g.prior.offset != nil {
+		reported = len(all)
+		all = append(all, g.prior.offset.Remove(all[0]))
+	}
+	if g.personal != nil {
+		served = len(all)
+		all = append(all, scorecard.Served(g.predictor, g.personal))
+	}
+	return all, reported, served
+}
+
+// measureRows fills in the scores and cards of p. Only the cards count unlisted labels as misses:
+// the scores must stay comparable with earlier days, and rest on enough real outcomes.
+func (g *scorer) measureRows(
+	ctx context.Context, from *examples.Reader, after examples.Mark, p Period,
+) (Period, error) {
+	alone, err := scorecard.For(cmp.Or(g.local, g.release)) // it has its own column statistics
+	if err != nil {
+		return p, err
+	}
+	var local scorecard.Predictor
+	if g.local != nil {
+		local = scorecard.Shared(g.local.Predictor())
+	}
+	all, reported, served := g.predictors()
+	sheet, localSheet := g.NewSheet(g.prior.known), alone.NewSheet(&scorecard.Known{})
+	groups := schemas.NewGroupCounter(g.release.Schema)
+	add := func(rows []schemas.Row, has [][]int32) error {
 		g.pause()
 		for _, row := range rows {
 			groups.Add(row)
 		}
-		shared.Add(task.EvaluateByBatch(g.labelTask, g.predictor, m.Network.Outputs(),
-			m.Statistics, rows, has...))
-		if g.personal != nil {
-			adapted.Add(personal.Evaluate(m, g.labelTask, g.predictor, rows, g.personal.Adjust))
+		b, err := from.ScoredBatch(rows, has)
+		sheet.Add(b, all...)
+		if local != nil {
+			localSheet.Add(b, local)
 		}
-		if g.local != nil {
-			if localPredictor == nil {
-				localPredictor = g.local.Predictor()
-			}
-			local.Add(task.EvaluateByBatch(localTask, localPredictor, g.local.Network.Outputs(),
-				g.local.Statistics, rows, has...))
-		}
-		return cmp.Or(g.predictor.err, ctx.Err())
-	})
-	score := func(t task.Task, e *model.Evaluation) livequality.Score {
-		return livequality.ScoreOf(t, e).InGroups(groups.Count())
+		return cmp.Or(err, g.predictor.err, ctx.Err())
 	}
-	return Period{Day: d, Release: g.version, Shared: score(g.labelTask, &shared),
-		Personal: score(g.labelTask, &adapted), Local: score(localTask, &local)}, err
+	unlisted, err := from.Arrivals(after, p.Day.Add(day), maxRows, add)
+	if err != nil {
+		return p, err
+	}
+	score := func(t task.Task, e model.Evaluation) livequality.Score {
+		return livequality.ScoreOf(t, &e).InGroups(groups.Count())
+	}
+	p.Shared, p.Local = score(g.Task, sheet.Evaluation(0)), score(alone.Task, localSheet.Evaluation(0))
+	if g.personal != nil {
+		p.Personal = score(g.Task, sheet.Evaluation(served))
+	}
+	sheet.AddMisses(unlisted)
+	localSheet.AddMisses(unlisted)
+	p.reported = sharedCard{sheet.Card(reported), p.Shared.Rows, g.prior.offset != nil}
+	p.Cards = ownCards{Served: scorecard.NewLive(sheet.Card(served), p.Shared.Weight),
+		Shared:      sheet.Card(0).Model,
+		RareClasses: scorecard.HasRareClasses(g.release.Schema.LabelColumn().Kind, g.prior.known.Counts())}
+	if p.Local.Weight > 0 {
+		p.Cards.OverLocal = sheet.Against(served, localSheet)
+	}
+	return p, nil
 }

@@ -16,6 +16,7 @@ type point struct {
 	Day     time.Time         `json:"day"` // day on which the newest row in Score arrived
 	Score   livequality.Score `json:"score"`
 	Release uint64            `json:"release"` // release served on that day
+	Card    sharedCard        `json:"card,omitzero"`
 }
 
 // pendingWith adds the score of period p to the score that has not been reported yet (h.Pending),
@@ -29,7 +30,7 @@ func (h *history) pendingWith(p Period) point {
 	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
 		return h.Pending
 	}
-	return point{p.Day, h.Pending.Score.Plus(p.Shared), p.Release}
+	return point{p.Day, h.Pending.Score.Plus(p.Shared), p.Release, h.Pending.Card.plus(p.reported)}
 }
 
 // Withhold permanently stops the node from sending a model's live metrics to the coordinators. It
@@ -68,10 +69,15 @@ func (h *history) addPoint() {
 func (w *Monitor) Condition(name string) *choirv1.ModelCondition {
 	h, _ := w.historyOf(name)
 	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric}
-	for _, f := range h.Points {
+	for i, f := range h.Points {
 		livequality.AddPoint(m, livequality.DayOf(f.Day), f.Score)
 		if h.Baskets {
 			livequality.AddBaselines(m, f.Score)
+		}
+		// After an upgrade, a card may cover only a few of its point's rows.
+		whole := f.Card.Outcomes == f.Score.Rows && f.Card.Card.Weight > 0
+		if whole && i >= len(h.Points)-livequality.MaxCards {
+			livequality.AddCard(m, f.Card.Card, f.Card.OffsetRemoved)
 		}
 		m.Release = f.Release
 	}

@@ -71,20 +71,14 @@ func (h history) days() (all []Day) {
 	return all
 }
 
-// Lines formats the last seven days and the columns that have problems. If all is true, it includes
-// every day and column.
+// Lines formats the columns that have problems. If all is true, it includes every day and column.
 func (q Quality) Lines(all bool) (lines []string) {
-	const week = 7
-	days := q.Days
-	if !all {
-		days = days[max(len(days)-week, 0):]
-	}
-	if len(days) > 0 {
+	if all && len(q.Days) > 0 {
 		lines = append(lines,
 			fmt.Sprintf("%s: live %s, by the day on which rows arrived:", q.Model, q.Figure))
-	}
-	for _, d := range days {
-		lines = append(lines, "  "+d.String())
+		for _, d := range q.Days {
+			lines = append(lines, "  "+d.String())
+		}
 	}
 	for _, of := range q.Newest {
 		lines = append(lines, of.lines(q.Model, all)...)

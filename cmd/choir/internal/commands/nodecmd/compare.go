@@ -12,6 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/tryout"
@@ -24,14 +25,16 @@ type compareCommand struct {
 	cli.OutputFlag
 	Model  string `arg:"" optional:"" help:"The model's name. Default: the only served model." identifier:""`
 	Report string `help:"The HTML page to write or replace. Default: compare-NODE-MODEL.html." placeholder:"FILE"`
+	Train  bool   `help:"Train local models even if only some later rows can test them."`
 }
 
 // Help returns the detailed text for --help.
 func (compareCommand) Help() string {
 	return `Trains local models on this node's rows, and compares the best one with the federated model
-that the node serves. The test rows neither trained nor selected either model: they are the table's
-test split, or else the rows that arrived after the release. The node must be running. Nothing
-leaves this machine.
+that the node serves. The test rows neither trained nor selected either model: they are the later
+rows of choir node status or, until there are enough, the table's test split. If a release has
+trained on those rows since, the command uses the scores that the node recorded when they arrived.
+The node must be running. Nothing leaves this machine.
 
 Example: choir node compare`
 }
@@ -95,6 +98,9 @@ func (c *compareCommand) compare(ctx context.Context, t *cli.Terminal) (*tryout.
 	sample, err := control.ComparisonSample(ctx, name)
 	if err != nil {
 		return nil, err
+	}
+	if c.Train {
+		sample.Live.OverLocal = scorecard.Card{}
 	}
 	return tryout.CompareRelease(ctx, sample,
 		func(kind string) { stages.Begin("training a local model: " + kind) })

@@ -24,7 +24,7 @@ import (
 type statusCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	All bool `help:"List all recorded updates, declined tasks, days and columns, not only the most recent."`
+	All bool `help:"Show all metrics, days and columns, and all recorded updates and declined tasks."`
 }
 
 // maxRecentLines limits the length of each list without --all, so that problems do not scroll off
@@ -37,9 +37,9 @@ func (statusCommand) Help() string {
 job, round, size, time, digest, privacy policy, and whether the update counted. The node keeps a
 record of the last 1,000 updates.
 
-The command also compares federated and personal models with local models, both on the node's
-validation rows and on rows that arrived after the models were trained. It shows live metrics by
-day, drifted columns, and what the node reports about them to the coordinators.
+For each model, one line compares what the node serves with its baseline: on later rows (live), or
+else on the node's validation rows. --all adds the local, federated and personal models, and each
+day. The command also shows drifted columns, and what the node reports to the coordinators.
 
 If the node is not running, the command reads the node's directory.
 
@@ -150,7 +150,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	for _, why := range slices.Concat(s.TooLarge, s.Unserved) {
 		fmt.Fprintln(t.Out, why)
 	}
-	printLocalEvaluations(t, s.Worth)
+	c.printLocalEvaluations(t, s.Worth)
 	for _, q := range s.Live {
 		for _, line := range q.Lines(c.All) {
 			fmt.Fprintln(t.Out, line)
@@ -273,17 +273,17 @@ func (c *statusCommand) skipOldest(out io.Writer, lines int) int {
 
 // printLocalEvaluations prints how released models perform on the node's own rows, and which
 // releases the node refuses to serve.
-func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
+func (c *statusCommand) printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 	for _, w := range all {
-		if w.Others != nil {
+		if w.Headline != nil {
+			fmt.Fprintf(t.Out, "%s: %s\n", w.Model, w.Headline)
+		}
+		details := c.All || w.Headline == nil // older nodes have no headline
+		if details && w.Others != nil {
 			fmt.Fprintln(t.Out, w)
 		}
-		if w.Later != nil {
+		if details && w.Later != nil {
 			fmt.Fprintf(t.Out, "%s: %s\n", w.Model, w.Later)
-		} else if w.Others != nil && w.Baskets == nil {
-			fmt.Fprintf(t.Out, "%s: this result is provisional, because the validation rows may have been "+
-				"used to select these models; rows that arrive later will provide an independent test\n",
-				w.Model)
 		}
 		if w.Unjudged != "" {
 			fmt.Fprintf(t.Out, "installs releases of %s without first comparing their quality: %s\n",
