@@ -49,6 +49,7 @@ func (r *Result) concludeFromRecord(schema *schemas.Schema, live livequality.Rec
 		}
 		return of(a.Model, b.Model), of(a.Baseline, b.Baseline), a.Gain
 	}
+	r.Best = "as served" // the scores may come from several releases
 	b := &Model{Name: r.Best, scorer: scorer{data: &dataset.Dataset{Schema: schema}},
 		personalised: live.Shared != live.Served.Model}
 	b.Federated, r.Baseline, r.GainOverBaseline = compare(live.Served)
