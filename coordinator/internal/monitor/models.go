@@ -31,7 +31,6 @@ type modelView struct {
 	// count for each reason.
 	unreported   reasonCounts
 	degradations []livequality.Degradation
-	liveWeight   float64 // see livequality.Assessment.Weight
 }
 
 // isUnmeasured reports whether the model has live metrics only for earlier releases, and none yet
@@ -196,7 +195,7 @@ func (a *assessor) addLiveQuality(v *modelView) {
 	}
 	rare := v.Standing.GetMetric().GetKey() == scorecard.CrossEntropy
 	found := a.Assessments.of(v.Model, metricOf(v.release), rare, livequality.DayOf(a.Now), v.series)
-	v.Live, v.LiveRows, v.LiveNodes, v.liveWeight = found.Live, found.Rows, found.Nodes, found.Weight
+	v.Live, v.LiveRows, v.LiveNodes = found.Live, found.Rows, found.Nodes
 	v.LiveBaselines, v.LiveScorecard = found.Baselines, found.Scorecard
 	v.Curve, v.degradations, v.Blind = found.Curve, found.Degradations, v.unreported.String()
 	if v.Live == nil && v.Blind == "" {

@@ -316,6 +316,7 @@ func TestAlerts(t *testing.T) {
 		"warning baseline: *too few rows*40 groups* → import more rows": func(w *world) {
 			w.validated(810_000, 40)
 		},
+		"warning baseline: *not clearly better*live rows": func(w *world) { w.guess(100) },
 		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) {
 			degradation(w.Nodes[3])
 		},

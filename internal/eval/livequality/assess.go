@@ -23,8 +23,7 @@ type Assessment struct {
 	// Live is the value of the metric over the latest three days that have data. It is nil if no
 	// node has reported a value recently.
 	Live         *choirv1.Figure
-	Rows         uint64  // number of rows used to compute the `Live` field
-	Weight       float64 // total weight of these rows; see Score.Weight
+	Rows         uint64 // number of rows used to compute the `Live` field
 	Nodes        uint32
 	Degradations []Degradation
 	// Baselines holds a basket recommender's baselines on the same rows as Live.
@@ -75,7 +74,7 @@ func Assess(
 		before := live.Rows
 		for _, f := range s.newest(liveDays) {
 			if f.day+liveDays > newest {
-				live, a.Weight = live.Plus(f.byRows()), a.Weight+f.Weight
+				live = live.Plus(f.byRows())
 				cards.add(s, f, newest)
 			}
 		}

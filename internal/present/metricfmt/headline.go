@@ -36,23 +36,24 @@ type Headline struct {
 }
 
 // pickHeadline chooses among a model's results, which are in order of preference. It takes the
-// value of the first, and the verdict of the first that can judge the current release. If either of
-// them does not beat its baseline, it takes both from the latter, so that the value explains the
-// verdict.
+// value of the first, and the verdict of the first that can judge the model. If that one does not
+// beat its baseline, it provides the value too, so that the value explains the verdict.
 func pickHeadline(results []Headline) *Headline {
 	h, judge := results[0], results[len(results)-1]
 	if i := slices.IndexFunc(results, Headline.canJudge); i >= 0 {
 		judge = results[i]
 	}
-	if h.Verdict == scorecard.NotBetter || judge.Verdict == scorecard.NotBetter {
+	if judge.Verdict == scorecard.NotBetter {
 		h = judge
 	}
 	h.Verdict, h.VerdictSource, h.reason, h.fix = judge.Verdict, judge.Source, judge.reason, judge.fix
 	return &h
 }
 
+// canJudge counts an earlier release's failure until new rows clear it. A job that retrains after
+// each import would otherwise hide every failure on live rows.
 func (h Headline) canJudge() bool {
-	return h.EarlierRelease == 0 && (h.Verdict == scorecard.Better || h.Verdict == scorecard.NotBetter)
+	return h.Verdict == scorecard.NotBetter || h.Verdict == scorecard.Better && h.EarlierRelease == 0
 }
 
 // cardResult converts a scorecard. `name` is that of its baseline, and `rows` describes its rows.
@@ -102,6 +103,11 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 	if m.LiveRelease > 0 && m.LiveRelease < m.Release {
 		h.EarlierRelease = m.LiveRelease
 		h.where += fmt.Sprintf(", for release %d", m.LiveRelease)
+		if h.fix != "" {
+			h.reason += fmt.Sprintf(" (measured for release %d)", m.LiveRelease)
+			h.fix = fmt.Sprintf("new rows will show whether release %d is better; otherwise %s", m.Release,
+				h.fix)
+		}
 	}
 	return h
 }

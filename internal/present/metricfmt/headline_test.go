@@ -57,7 +57,7 @@ func TestHeadlineSources(t *testing.T) {
 		{"-", bad, good, true, 1, good, "validation"},
 		{good, "-", good, true, 3, good, "validation"},
 		{good, "-", bad, true, 1, bad, "validation"},
-		{bad, "-", good, true, 1, good, "validation"},
+		{bad, "-", good, true, 3, bad, "live"},
 	} {
 		m := measuredModel(c.live, c.backtest, c.validation)
 		if c.retrained {

@@ -29,7 +29,7 @@ type scorecards struct {
 }
 
 type scoreSheet struct {
-	*scorecard.Sheet
+	*scorecard.ValidationSheet
 	offsetRemoved bool
 }
 
@@ -68,7 +68,8 @@ func (c *scorecards) observe(
 	}
 	var scorer scorecard.Scorer
 	scorer.Task, scorer.Stats, scorer.Outputs = loss.Form()
-	sheet := scoreSheet{scorer.NewSheet(c.known), s.spec.Personalise && personal.SupportsModel(m)}
+	sheet := scoreSheet{scorer.NewValidationSheet(c.known),
+		s.spec.Personalise && personal.SupportsModel(m)}
 	var pending []float32
 	scored := func(_ scorecard.Batch, _, out []float32) { pending = pending[copy(out, pending):] }
 	if sheet.offsetRemoved {
@@ -90,7 +91,7 @@ func (c *scorecards) observe(
 // addCards appends the card of each reviewed model to an update's scalars.
 func (w *Trainer) addCards(t *choirv1.Task, s *ParsedJob, c *scorecards, u *fedavg.Update) error {
 	for _, sheet := range c.sheets {
-		card := sheet.Card(0)
+		card := sheet.Card()
 		if s.Masks().On {
 			public, round := *u, s.Round(t.Kind, t.Key.GetRound(), len(t.Candidates))
 			if _, err := w.Weigh(Task{t, s.spec}, s, round, &public); err != nil {
