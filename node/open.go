@@ -43,6 +43,7 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 	if n.tables, err = store.OpenTablesLogged(n.cfg.Dir, dataKey, n.deps.Log); err != nil {
 		return err
 	}
+	n.tables.IgnoreSplitBy(n.cfg.Device)
 	if err := erasure.FinishWipe(n.cfg.Dir, dataKey, n.tables, n.deps.Log); err != nil {
 		return err
 	}

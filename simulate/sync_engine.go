@@ -9,7 +9,9 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/trainer"
@@ -281,6 +283,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		p := m.sampled[i]
 		w.assignment = p.assignment
 		w.loadExamples("train", p.node, w.trial.parts[p.node])
+		w.trial.markCalibration(&m.caches[p.node], p.node)
 		u, state, err := w.update(ctx, p.node, fedavg.Work{
 			Global: m.start, Shared: m.shared, Memory: m.clientStates.get(p.node), X: w.x, Y: w.y,
 			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
@@ -358,4 +361,12 @@ func (m *clientStates) put(node int, memory [][]float32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.byNode[node] = old
+}
+
+// markCalibration makes trees reserve whole periods for their prediction interval, as a node does.
+func (t *trial) markCalibration(cache *fedavg.Cache, node int) {
+	periods := schemas.PeriodsOf(t.data.Schema)
+	if periods.Exist() && t.data.TrainRows != nil && family.Calibration(cache) == nil {
+		family.SetCalibration(cache, new(periods.AppendCalibration(nil, t.rowsOf(node)...)))
+	}
 }

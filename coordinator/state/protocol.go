@@ -399,6 +399,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		Label      string
 		Image      json.RawMessage
 		LabelDelay json.RawMessage
+		SplitBy    json.RawMessage
 		Baskets    json.RawMessage
 		History    json.RawMessage
 		Columns    []struct {
@@ -421,6 +422,7 @@ func SchemaNeeds(schema []byte) uint32 {
 	version := max(protocol.RichInputs.NeededIf(s.Image != nil),
 		protocol.OrderExports.NeededIf(s.LabelDelay != nil),
 		protocol.Baskets.NeededIf(s.Baskets != nil),
+		protocol.PeriodSplits.NeededIf(s.SplitBy != nil),
 		protocol.HistoryFeatures.NeededIf(s.History != nil))
 	var inline, gathered bool
 	var receipt, buyer string

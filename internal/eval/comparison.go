@@ -11,6 +11,7 @@ type Comparison struct {
 	// relativeGain is like Gain, but each row's difference is divided by the sum of the row's two
 	// losses.
 	relativeGain Sample
+	periods      int64 // the number of independent periods; 0 if rows are independent
 }
 
 // Compare builds a Comparison from the per-row losses of two models.
@@ -67,6 +68,6 @@ func (c Comparison) Worse(z float64, effect MinEffect) bool {
 	if candidate-reference < max(effect.Relative*reference, effect.Absolute) {
 		return false
 	}
-	return c.Gain.meanBelowZero(z) ||
-		candidate >= grossRatio*reference && c.relativeGain.meanBelowZero(z)
+	return c.Gain.meanBelowZero(z, c.periods) ||
+		candidate >= grossRatio*reference && c.relativeGain.meanBelowZero(z, c.periods)
 }

@@ -35,15 +35,16 @@ func (s Sample) MeanAboveZero(z float64) bool {
 
 // meanBelowZero reports whether the mean is significantly below 0 in a one-sided t-test. The
 // significance level is given as a z-score; for example, z = 2 means about 2.3%. It returns false
-// for fewer than three values.
-func (s Sample) meanBelowZero(z float64) bool {
+// for fewer than three values. `periods`, unless it is 0, limits the degrees of freedom.
+func (s Sample) meanBelowZero(z float64, periods int64) bool {
 	if s.Count < 3 || s.Sum >= 0 {
 		return false
 	}
 	n := float64(s.Count)
 	between := s.Sum * s.Sum / n
 	within := max(s.Squares-between, 0)
-	return studentTail(math.Sqrt((n-1)*between/within), n-1) < normalTail(z)
+	freedom := float64(cmp.Or(periods, s.Count) - 1)
+	return studentTail(math.Sqrt((n-1)*between/within), freedom) < normalTail(z)
 }
 
 // MeanStdDev returns the mean and the population standard deviation.

@@ -171,12 +171,15 @@ func SchemaChanges(was, now *schemas.Schema) []*choirv1.JobChange {
 	return all
 }
 
-// historyChanges describes the changes to the history settings and the label delay.
+// historyChanges describes the changes to the history settings, the label delay and splitBy.
 func historyChanges(was, now *schemas.Schema) string {
 	var all changeList
 	none := &schemas.History{}
 	all.compare("history.", reflect.ValueOf(*cmp.Or(was.History, none)),
 		reflect.ValueOf(*cmp.Or(now.History, none)))
+	if was.SplitBy != now.SplitBy {
+		all.add("splitBy", formatChange(was.SplitBy, now.SplitBy))
+	}
 	if was.LabelDelay != now.LabelDelay {
 		all.add("labelDelay", formatChange(was.LabelDelay, now.LabelDelay))
 	}

@@ -258,6 +258,8 @@ const (
 	UnlistedLabels Feature = V6
 	// Scorecards compares a release with each node's own baselines, and adds verdicts to backtests.
 	Scorecards Feature = V6
+	// PeriodSplits adds the schema key splitBy.
+	PeriodSplits Feature = V6
 
 	// Privacy
 	//

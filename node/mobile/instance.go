@@ -103,6 +103,7 @@ func (s settings) openUnenrolled() (*instance, error) {
 	if err != nil {
 		return nil, err
 	}
+	tables.IgnoreSplitBy(s.Device)
 	server, err := inference.New(inference.Config{}, inference.Deps{Log: deps.Log, Now: deps.Now,
 		Rand: deps.Rand, Tables: tables, Metrics: inference.NewMetrics(prometheus.NewRegistry()),
 		NeedKeys: policy.Rules(s.Policy).NeedsKeys()})

@@ -195,6 +195,9 @@ func (t *Tables) wouldSet(
 // before using the tables.
 func (t *Tables) SetServed(schemas func() []*schemas.Schema) { t.served = schemas }
 
+// IgnoreSplitBy sets whether all tables ignore the schema key splitBy, as those of a device do.
+func (t *Tables) IgnoreSplitBy(ignore bool) { t.policy.IgnoresSplitBy.Store(ignore) }
+
 // servedSchemas returns the schemas of the releases that the node serves. t may be nil.
 func (t *Tables) servedSchemas() []*schemas.Schema {
 	if t == nil || t.served == nil {

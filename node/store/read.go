@@ -44,6 +44,9 @@ func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 // see PrivateRows.
 func (s *Store) CheckStableSplit() error { return table.CheckStableSplit(s.table.State()) }
 
+// SplitsGroupsByPeriod reports whether a row's split may depend on the date of another row.
+func (s *Store) SplitsGroupsByPeriod() bool { return table.SplitsGroupsByPeriod(s.table.State()) }
+
 // HasInherited reports whether rows may hold values from other rows of their group.
 func (s *Store) HasInherited() bool { return table.HasInherited(s.table.State()) }
 

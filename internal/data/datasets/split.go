@@ -16,7 +16,8 @@ type Parts struct {
 
 // Split divides rows at random into 70 % training, 10 % validation and 20 % test rows, using seed.
 // The split is stratified if the label is a boolean or a category. Split does not modify rows, and
-// the result shares their memory. If the schema has a group column, it divides whole groups.
+// the result shares their memory. If the schema has a group column, it divides whole groups. With
+// Schema.SplitBy, it divides dated rows as a node with a test split does.
 func Split(s *schemas.Schema, rows []schemas.Row, seed uint64) Parts {
 	return splitByTenths(s, rows, seed, 7, 8)
 }
@@ -65,9 +66,22 @@ func splitByTenths(s *schemas.Schema, rows []schemas.Row, seed uint64, validate,
 
 // splitRows is like splitByTenths, but ignores groups.
 func splitRows(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hold int) Parts {
+	periods, withTest := schemas.PeriodsOf(s), hold < 10
+	var dated [3][]schemas.Row
+	var undated []schemas.Row
+	for i := 0; periods.Exist() && i < len(rows); i++ {
+		if split, ok := periods.Split(rows[i], withTest); ok {
+			dated[split] = append(dated[split], rows[i])
+		} else {
+			undated = append(undated, rows[i])
+		}
+	}
+	p := Parts{dated[schemas.TrainSplit], dated[schemas.ValidationSplit], dated[schemas.TestSplit]}
+	if p.Train == nil || p.Validation == nil || withTest && p.Held == nil { // too few periods
+		p, undated = Parts{}, rows
+	}
 	rng := rand.New(rand.NewPCG(seed, 0x73706c6974))
-	var p Parts
-	for _, class := range classes(s, rows) {
+	for _, class := range classes(s, undated) {
 		rng.Shuffle(len(class), func(i, j int) { class[i], class[j] = class[j], class[i] })
 		train, validation := len(class)*validate/10, len(class)*hold/10
 		p.Train = append(p.Train, class[:train]...)

@@ -44,6 +44,9 @@ func (c *collection) setHistory(all *drafter, out *Draft) error {
 	}
 	times := c.instants(c.column(when.name))
 	h, set := &schemas.History{}, c.findSeries(s, when, times)
+	if set != nil {
+		c.step = set.Step
+	}
 	var err error
 	switch {
 	case set != nil && (asked || c.forecast):
@@ -135,25 +138,32 @@ func (c *collection) findSeries(s *schemas.Schema, when *profile, times []float6
 	return c.seriesOver(c.column(when.name), c.column(s.Label), times)
 }
 
-// seriesOver returns the series over a column's times, or nil. The label is nil while unknown.
-func (c *collection) seriesOver(when, label *sharedColumn, times []float64) *series.Set {
-	ids := func(cells []string) []int32 {
-		return series.DenseIDs(len(cells), func(i int) string { return cells[i] })
+// valueIDs numbers the values of a column that all files have.
+func (c *collection) valueIDs(column *sharedColumn) []int32 {
+	cells := c.cells(column)
+	return series.DenseIDs(len(cells), func(i int) string { return cells[i] })
+}
+
+// nodeIDs numbers each row's node.
+func (c *collection) nodeIDs() (nodes []int32) {
+	if shop := c.column(c.options.NodesBy); shop != nil && len(c.files) == 1 {
+		return c.valueIDs(shop)
 	}
-	var nodes []int32
 	for i, e := range c.files {
 		nodes = append(nodes, slices.Repeat([]int32{int32(i)}, e.logged)...)
 	}
-	if shop := c.column(c.options.NodesBy); shop != nil && len(c.files) == 1 {
-		nodes = ids(c.cells(shop))
-	}
+	return nodes
+}
+
+// seriesOver returns the series over a column's times, or nil. The label is nil while unknown.
+func (c *collection) seriesOver(when, label *sharedColumn, times []float64) *series.Set {
 	rank := func(s *sharedColumn) int { return cmp.Or(s.all, cmp.Or(s.in...)).identifierRank() }
 	columns := slices.SortedStableFunc(slices.Values(c.columns),
 		func(a, b *sharedColumn) int { return rank(b) - rank(a) })
-	return series.Find(nodes, times, func(yield func(series.Column) bool) {
+	return series.Find(c.nodeIDs(), times, func(yield func(series.Column) bool) {
 		for _, one := range columns {
 			if one != when && one != label && one.mayBeEntity() &&
-				!yield(series.Column{Name: one.name, Values: ids(c.cells(one))}) {
+				!yield(series.Column{Name: one.name, Values: c.valueIDs(one)}) {
 				return
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/growth"
@@ -61,6 +62,8 @@ type collection struct {
 	suggests  bool     // whether the key and the owner column are only suggested
 	group     string   // the name of the group column, if any
 	inherited []string // the names of the columns that inherit
+
+	step time.Duration // the step of the time series that setHistory found, or 0
 }
 
 // nodeFile is one node's file with its column profiles.
@@ -162,6 +165,7 @@ func (c *collection) draft() (*Draft, error) {
 	if err := c.setHistory(all, out); err != nil {
 		return nil, err
 	}
+	c.setSplitBy(all, out.Schema)
 	return out, c.withhold(all, out)
 }
 

@@ -81,6 +81,7 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 		}
 	}
 	m.chooseNumber()
+	m.mergeSplitBy()
 	fitHistories(m.out)
 	return m.out, m.warnings, m.out.Validate()
 }
@@ -199,6 +200,17 @@ func (m *merger) mergeSettings() {
 	for _, d := range m.drafts {
 		if d.Schema.LabelDelay != out.LabelDelay {
 			m.warn("%s has a shorter label delay or none; all parties use %s", d.Name, out.LabelDelay)
+		}
+	}
+}
+
+// mergeSplitBy takes the longest period of any draft, unless the merged columns allow none.
+func (m *merger) mergeSplitBy() {
+	for _, d := range m.drafts {
+		with := *m.out
+		with.SplitBy = d.Schema.SplitBy
+		if schemas.PeriodsOf(&with).Days > schemas.PeriodsOf(m.out).Days {
+			m.out.SplitBy = with.SplitBy
 		}
 	}
 }

@@ -15,6 +15,7 @@ func GroupKeys(s *Schema) *Keys {
 // GroupCounter numbers and counts the groups of rows. A row without a group is a group of its own.
 type GroupCounter struct {
 	keys    *Keys
+	periods Periods
 	numbers map[[2]float64]int // by the group column's values, of which there are one or two
 	count   int
 }
@@ -24,16 +25,27 @@ func NewGroupCounter(s *Schema) *GroupCounter {
 	return &GroupCounter{keys: GroupKeys(s), numbers: map[[2]float64]int{}}
 }
 
+// NewClusterCounter returns a counter of the independent units behind a standard error. They are
+// the periods of Schema.SplitBy, or groups for rows without a period.
+func NewClusterCounter(s *Schema) *GroupCounter {
+	g := NewGroupCounter(s)
+	g.periods = PeriodsOf(s)
+	return g
+}
+
 // Add returns the number of a row's group. Groups are numbered from 0, in order of appearance.
 func (g *GroupCounter) Add(row Row) int {
-	if g.keys != nil {
-		if c := g.keys.columns[0]; !math.IsNaN(row[c.from]) {
-			group := [2]float64{row[c.from], row[c.to-1]}
-			if n, known := g.numbers[group]; known {
-				return n
-			}
-			g.numbers[group] = g.count
+	period, ok := g.periods.Of(row)
+	group := [2]float64{float64(period), -1}
+	if !ok && g.keys != nil {
+		c := g.keys.columns[0]
+		group, ok = [2]float64{row[c.from], row[c.to-1]}, !math.IsNaN(row[c.from])
+	}
+	if ok {
+		if n, known := g.numbers[group]; known {
+			return n
 		}
+		g.numbers[group] = g.count
 	}
 	g.count++
 	return g.count - 1

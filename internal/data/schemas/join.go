@@ -9,7 +9,7 @@ import (
 // schema file after imports have extended the table's schema. It returns two schemas:
 //
 //   - `joined` is s plus the categories, ranges, key columns, other columns, and `Baskets`,
-//     `TestSplit` and `History` settings that the table has gained.
+//     `TestSplit`, `SplitBy` and `History` settings that the table has gained.
 //   - `older` is the table's schema, but with the `Open` and `LongTail` settings of s. Changing
 //     these two settings is safe, because stored values do not depend on them.
 //
@@ -19,7 +19,7 @@ func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	out, was := *s, *held
 	out.Columns, was.Columns = nil, slices.Clone(held.Columns)
 	out.Baskets, out.TestSplit = s.Baskets || held.Baskets, s.TestSplit || held.TestSplit
-	out.History = cmp.Or(s.History, held.History)
+	out.History, out.SplitBy = cmp.Or(s.History, held.History), cmp.Or(s.SplitBy, held.SplitBy)
 	places, renames := s.columnsByName(), s.mayRename(held)
 	for i := range was.Columns {
 		old := &was.Columns[i]

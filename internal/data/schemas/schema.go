@@ -185,6 +185,9 @@ type Schema struct {
 	// TestSplit makes imports reserve some rows for choir node compare. No job reads those rows. It
 	// is not part of a job's schema.
 	TestSplit bool `json:"testSplit,omitempty"`
+	// SplitBy makes the rows of one calendar period share their split: 1d, 7d or, for months, 30d.
+	// Every fifth period is validation. It requires a time column.
+	SplitBy string `json:"splitBy,omitempty"`
 	// NoCustomers is the owner's declaration that no row describes a customer, as in daily totals.
 	// Erasures skip the table. It is not part of a job's schema.
 	NoCustomers bool `json:"noCustomers,omitempty"`
@@ -267,6 +270,9 @@ func (s *Schema) Validate() error {
 	if err := cmp.Or(s.checkDerived(), s.checkGroup(), s.checkLabelDelay(),
 		s.checkBaskets()); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
+	}
+	if err := s.checkSplitBy(); err != nil {
+		return setting.At("splitBy", fmt.Errorf("schema %s: %w", s.Name, err))
 	}
 	if err := s.checkNoCustomers(); err != nil {
 		return setting.At("noCustomers", fmt.Errorf("schema %s: %w", s.Name, err))

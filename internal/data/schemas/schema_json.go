@@ -16,7 +16,7 @@ var schemaKeys = []string{
 	"length", "buckets", "words", "characters", "seed", "hashed", "of", "by", "part",
 	"owner", "open", "key", "shape", "aliases", "zone", "keep", "encoder", "digest", "dim",
 	"oneOf", "filled", "duration", "since", "group", "inherit", "labelDelay",
-	"baskets", "quantity", "cancelled", "shareable", "testSplit",
+	"baskets", "quantity", "cancelled", "shareable", "testSplit", "splitBy",
 	"history", "number", "horizon", "step", "entity", "fromHistory",
 }
 

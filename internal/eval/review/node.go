@@ -82,6 +82,7 @@ func (e *bigMoments) set(t eval.Sample) {
 		return
 	}
 	e.count.SetInt64(t.Count)
+	t.Squares = min(t.Squares, float64(t.Count)*maxLoss*maxLoss) // counting periods can exceed this
 	big.NewFloat(math.Ldexp(t.Sum, fractionBits)).Int(&e.sum)
 	big.NewFloat(math.Ldexp(t.Squares, 2*fractionBits)).Int(&e.squares)
 	minSquares := new(big.Int).Mul(&e.sum, &e.sum)

@@ -24,7 +24,7 @@ type Sheet struct {
 // NewSheet returns an empty sheet for a node that knows the given labels.
 func (s Scorer) NewSheet(k *Known) *Sheet {
 	return &Sheet{scorer: s, baselines: s.Baselines(k),
-		clusters: schemas.NewGroupCounter(s.Stats.Schema())}
+		clusters: schemas.NewClusterCounter(s.Stats.Schema())}
 }
 
 // Add scores a batch. Every call must pass the same models.

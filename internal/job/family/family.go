@@ -186,7 +186,17 @@ func ChunkRows(values int) int {
 // Cache holds data that a Tally derives from a node's examples and reuses between rounds. The owner
 // of the examples keeps a Cache with them and discards it when they change. The zero value is an
 // empty cache. A Cache is not safe for concurrent use.
-type Cache struct{ value any }
+type Cache struct {
+	value       any
+	calibration *[]bool
+}
+
+// SetCalibration marks the examples that trees reserve to calibrate a prediction interval. A Source
+// may append to the marks as it is read. Without marks, trees choose the examples themselves.
+func SetCalibration(c *Cache, marks *[]bool) { c.calibration = marks }
+
+// Calibration returns the marks of SetCalibration, or nil.
+func Calibration(c *Cache) *[]bool { return c.calibration }
 
 // StoreCache replaces the content of a cache.
 func StoreCache(c *Cache, content any) { c.value = content }

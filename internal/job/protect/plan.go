@@ -114,7 +114,7 @@ func withinBudget(p fedavg.Privacy, rounds int) bool {
 // CheckSchema returns an error if the schema conflicts with the job's privacy.user setting. If that
 // setting names a column, the column must identify the owner of every row. If the schema has a
 // column with a history of each user's earlier rows, the setting must name the column that
-// identifies that user. It also applies checkHistory, CheckInherited and CheckLabelDelay. `schema`
+// identifies that user. It also applies the checks of histories, groups and delays below. `schema`
 // is nil if the examples are not table rows.
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	known := p.User == ""
@@ -138,7 +138,7 @@ func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 		return nil
 	}
 	return cmp.Or(checkHistory(p, schema.History), CheckInherited(p, schemas.Inherits(schema)),
-		CheckLabelDelay(p, schema))
+		CheckLabelDelay(p, schema), CheckGroupSplit(p, schemas.SplitsGroupsByPeriod(schema)))
 }
 
 // checkHistory returns an error if one privacy unit could change the history features of another.
@@ -172,6 +172,15 @@ func CheckInherited(p fedavg.Privacy, inherits bool) error {
 	case p.Window > 0:
 		return setting.Errorf("window", " cannot be used with columns that set inherit, because a "+
 			"group's rows may arrive on different days; remove window")
+	}
+	return nil
+}
+
+// CheckGroupSplit returns an error if a private job would read groups that are split by period.
+func CheckGroupSplit(p fedavg.Privacy, byPeriod bool) error {
+	if byPeriod && p.Protects() {
+		return setting.Errorf("privacy", ": with splitBy, one row's date decides the split of its whole "+
+			"group; remove splitBy from the schema, delete the imports, and import the files again")
 	}
 	return nil
 }

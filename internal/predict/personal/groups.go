@@ -9,25 +9,33 @@ import (
 
 // Groups locates the group column in a row. The rows of a group, such as the lines of an order,
 // often share their label. They are therefore kept in one fold, and count as one observation. The
-// zero value means that there is no group column.
-type Groups struct{ From, To int }
+// zero value means that there is no group column. With splitBy, a dated row's group is its period.
+type Groups struct {
+	From, To int
+	Periods  schemas.Periods `json:",omitzero"`
+}
 
 // GroupsOf returns the Groups of a schema.
 func GroupsOf(s *schemas.Schema) (g Groups) {
 	if i := schemas.GroupIndex(s); i >= 0 {
 		g.From, g.To = s.Place(s.Columns[i].Name)
 	}
+	g.Periods = schemas.PeriodsOf(s)
 	return g
 }
 
-func (g Groups) hasColumn() bool { return g.To > g.From }
+func (g Groups) hasColumn() bool { return g.To > g.From || g.Periods.Exist() }
 
 // Fold assigns a row to fold 0 or 1. Each fold gets about half of the groups.
 func (g Groups) Fold(row schemas.Row) int { return int(g.hash(row) >> 31) }
 
 // hash returns a hash of the row's group, or of all its values if it has no group.
 func (g Groups) hash(row schemas.Row) uint32 {
-	if g.hasColumn() && !math.IsNaN(row[g.From]) {
+	if period, ok := g.Periods.Of(row); ok {
+		// Periods are too few for a hash to balance the folds, so they take turns.
+		return uint32(period/(2*schemas.ValidationEvery))<<31 | uint32(period)&(1<<31-1)
+	}
+	if g.To > g.From && !math.IsNaN(row[g.From]) {
 		row = row[g.From:g.To]
 	}
 	var h uint64

@@ -113,9 +113,28 @@ func TestAGroupIsOneObservation(t *testing.T) {
 		}
 		worse := m.isWorse(rows, func(*heldOut) float32 { return 1 },
 			func(*heldOut) float32 { return 0 }, overruleZScore)
-		c := intervalGoal{.8, -9, 9}.calibrate(rows, blend{}.prediction())
+		c := intervalGoal{.8, -9, 9, false}.calibrate(rows, blend{}.prediction())
 		if worse != want || (c.Scale > 0) != want {
 			t.Errorf("groups of %d rows: significant %v, calibration %+v", lines, worse, c)
 		}
+	}
+}
+
+func TestFoldsAndCalibrationCountDays(t *testing.T) {
+	g, sizes := Groups{Periods: schemas.Periods{Days: 1}}, [2]int{}
+	alike, mixed := make([]heldOut, 240), make([]heldOut, 240)
+	for i := range alike {
+		row := schemas.Row{float64(1583020800 + i/20*5*86400 + i)} // 20 rows on every fifth day
+		sizes[g.Fold(row)]++
+		alike[i] = heldOut{group: g.hash(row), y: float32(i), offsets: [2]float32{-1, 1}}
+		mixed[i] = alike[i]
+		mixed[i].y = float32(i%20*12 + i/20)
+	}
+	// A scale of 192 covers 80 %. Twelve days of similar rows justify only a part of that correction.
+	goal := intervalGoal{.8, -999, 999, true}
+	few, many := goal.calibrate(alike, blend{}.prediction()), goal.calibrate(mixed, blend{}.prediction())
+	if sizes[0] != 120 || countGroups(alike) != 12 || int(many.Scale) != 192 || few.Scale < 160 ||
+		few.Scale > 175 {
+		t.Errorf("folds %v, %d days, scales %v and %v", sizes, countGroups(alike), few, many)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 )
 
@@ -63,6 +64,7 @@ type intervalGoal struct {
 	coverage float64 // 0 if the release has no interval
 	// The label's range, standardised. Served intervals are clamped to it.
 	lowest, highest float32
+	byPeriod        bool // whether the groups are periods
 }
 
 func intervalGoalOf(m *model.Model) intervalGoal {
@@ -74,12 +76,15 @@ func intervalGoalOf(m *model.Model) intervalGoal {
 	c, n, ends := m.Schema.LabelColumn(), m.Schema.Values(), make([]float32, 2)
 	m.Statistics.RowLabels([]schemas.Row{slices.Repeat(schemas.Row{c.Min}, n),
 		slices.Repeat(schemas.Row{c.Max}, n)}, ends)
-	return intervalGoal{high - low, ends[0], ends[1]}
+	return intervalGoal{high - low, ends[0], ends[1], schemas.PeriodsOf(m.Schema).Exist()}
 }
 
 // calibrate returns the calibration for held-out rows, whose values are predicted by `value`.
 func (g intervalGoal) calibrate(rows []heldOut, value blendPrediction) (c calibration) {
 	groups := float64(countGroups(rows))
+	if g.byPeriod && groups >= eval.MinPeriods {
+		groups = float64(len(rows)) // reduced below, as far as the rows of a period are correlated
+	}
 	// An interval with very high coverage needs enough rows for one to fall outside.
 	if g.coverage == 0 || groups < max(MinCalibrationRows, g.coverage/(1-g.coverage)) {
 		return c
@@ -95,9 +100,25 @@ func (g intervalGoal) calibrate(rows []heldOut, value blendPrediction) (c calibr
 		v := value(a)
 		scores[i] = g.score(c, []float32{v, v + a.offsets[0], v + a.offsets[1]}, a.y)
 	}
+	if g.byPeriod {
+		groups /= g.designEffect(rows, scores)
+	}
 	slices.Sort(scores)
 	c.Scale = g.selectScale(scores, groups)
 	return c
+}
+
+// designEffect returns the factor by which periods raise the variance of the measured coverage.
+func (g intervalGoal) designEffect(rows []heldOut, scores []float32) float64 {
+	scale, covered := eval.UpperQuantile(slices.Clone(scores), g.coverage), eval.ByPeriod{}
+	for i, score := range scores {
+		hit := 0.0
+		if score <= scale {
+			hit = 1
+		}
+		covered.Add(int(rows[i].group), hit)
+	}
+	return covered.DesignEffect()
 }
 
 // score returns the smallest scale at which the interval in `out` covers the label y.

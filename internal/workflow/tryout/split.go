@@ -31,6 +31,8 @@ type Split struct {
 	// unknown when the test rows begin. NoGap is true if there are too few rows to leave them out.
 	GapRows int  `json:"gap_rows,omitempty"`
 	NoGap   bool `json:"no_gap,omitempty"`
+	// ValidationBy is the schema's splitBy if the validation rows are whole periods.
+	ValidationBy string `json:"validation_by,omitempty"`
 	// SkippedNodes lists the nodes that are not evaluated because they have no test rows or no
 	// training rows.
 	SkippedNodes []string `json:"unjudged_nodes,omitempty"`
@@ -46,7 +48,10 @@ func (f *fleet) splitRows(s *schemas.Schema, shards []shard, rng *rand.Rand) {
 		shards = f.testSplit.leaveGap(s, shards, cuts)
 	}
 	var all []schemas.Row
-	inTest, inValidation := heldOut{}, heldOut{}
+	inTest, inValidation := heldOut{}, validationPeriods(s, shards, cuts)
+	if len(inValidation) > 0 {
+		f.testSplit.ValidationBy = s.SplitBy
+	}
 	for i, h := range shards {
 		n := node{name: h.name}
 		if cuts == nil {
@@ -96,6 +101,25 @@ func partitionRecords(records []*record, takes func(*record) bool) (kept, taken 
 
 // heldOut records whether each group is held out. It has no entry for an undecided group.
 type heldOut map[int32]bool
+
+// validationPeriods decides the dated groups as a node's table does. It decides none if the rows
+// before the cutoffs, which may be nil, have too few periods to fill both splits.
+func validationPeriods(s *schemas.Schema, shards []shard, cuts []float64) heldOut {
+	h, periods, filled := heldOut{}, schemas.PeriodsOf(s), map[int]bool{}
+	for i, own := range shards {
+		for _, r := range own.records {
+			split, dated := periods.Split(r.row, false)
+			isTest := cuts != nil && r.start >= cuts[i]
+			if _, decided := h[r.group]; dated && !decided && !isTest {
+				h[r.group], filled[split] = split == schemas.ValidationSplit, true
+			}
+		}
+	}
+	if len(filled) < 2 {
+		clear(h)
+	}
+	return h
+}
 
 // split randomly holds out the fraction 1/holdoutEvery of the undecided groups, stratified by the
 // class of their first rows.

@@ -1,6 +1,7 @@
 package tryout
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -47,6 +48,11 @@ func (r *Result) SplitNotes() (all []string) {
 			"few distinct times to hold out the newest rows.", t.Column))
 	}
 	s := r.BestModel.data.Schema
+	if by := r.Split.ValidationBy; by != "" {
+		unit := map[string]string{"1d": "day", "7d": "week", "30d": "month"}[by]
+		all = append(all, fmt.Sprintf("The validation rows are those of every fifth %s (splitBy: %s).",
+			cmp.Or(unit, "period"), by))
+	}
 	if k := schemas.GroupIndex(s); k >= 0 {
 		all = append(all, fmt.Sprintf("Rows with the same %s share their split.", s.Columns[k].Name))
 	}

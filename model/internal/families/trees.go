@@ -225,6 +225,7 @@ func (b boostedTrees) Contribute(
 		if rows, err = b.Prepare(x, y); err != nil {
 			return nil, err
 		}
+		rows.Reserve(family.Calibration(cache), 0)
 		family.StoreCache(cache, rows)
 	}
 	return b.Ensemble.Contribute(params, rows)
@@ -242,6 +243,7 @@ func (b boostedTrees) ContributeFrom(
 		scores = b.NewScores()
 		family.StoreCache(cache, scores)
 	}
+	scores.Calibration = family.Calibration(cache)
 	return scores.Contribute(params, from)
 }
 

@@ -106,6 +106,13 @@ func (e *Ensemble) hasFewDistinctRows() bool {
 	return kinds <= maxDistinctWithoutHoldOut
 }
 
+// Reserve replaces the choice of calibration rows, if there are marks. The rows start at mark `first`.
+func (r *Rows) Reserve(marks *[]bool, first int) {
+	if marks != nil && len(*marks) > 0 {
+		copy(r.heldOut, (*marks)[first:])
+	}
+}
+
 // calibrationRows reports for each row whether it is held out for calibration. A hash of the row's
 // content selects one row in eight. It returns nil if the ensemble holds out no rows.
 func (e *Ensemble) calibrationRows(x, y []float32) (held []bool) {

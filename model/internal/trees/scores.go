@@ -12,6 +12,8 @@ import (
 // chunk is identified by a hash of its content, so examples may be added or changed between steps.
 // It is not safe for concurrent use.
 type Scores struct {
+	Calibration *[]bool // see Rows.Reserve
+
 	chunk  *Rows
 	cached []cachedChunk // model outputs for the first chunks, as many as fit in the memory limit
 	spare  []float32     // buffer for the outputs of a chunk that is not cached
@@ -44,6 +46,7 @@ func (s *Scores) Contribute(params []float32, from family.Source) ([]int32, erro
 		if err := r.fill(i*rows, x, y); err != nil {
 			return err
 		}
+		r.Reserve(s.Calibration, i*rows)
 		content := 31*maphash.Bytes(r.seed, raw.Bytes(x)) + maphash.Bytes(r.seed, raw.Bytes(y))
 		c := &cachedChunk{^content, scoreCache{outputs: s.spare}}
 		if i < keep {

@@ -46,6 +46,7 @@ type measurement struct {
 	value     *float64  // nil if the metric is undefined on these rows
 	losses    []float32 // losses of the first maxRows rows
 	groups    []int     // the number of each such row's group
+	periods   []int     // the number of each group's period; empty without splitBy
 	minEffect eval.MinEffect
 }
 
@@ -54,12 +55,16 @@ func measure(
 	m *model.Model, loss *review.Loss, from *examples.Reader, hidden hiddenInputs,
 ) (r measurement, _ error) {
 	var sum model.Evaluation
-	groups := schemas.NewGroupCounter(m.Schema)
+	groups, dated := schemas.NewGroupCounter(m.Schema), from.DatedSchema()
+	clusters, byPeriod := schemas.NewClusterCounter(dated), schemas.PeriodsOf(dated).Exist()
 	err := from.Validation(func(rows []schemas.Row, has [][]int32) {
 		r.losses = loss.Evaluate(r.losses, hidden.apply(rows), has, &sum)
 		r.losses = r.losses[:min(len(r.losses), maxRows)]
 		for _, row := range rows[:len(r.losses)-len(r.groups)] {
 			r.groups = append(r.groups, groups.Add(row))
+			if byPeriod && len(r.periods) < groups.Count() {
+				r.periods = append(r.periods, clusters.Add(row))
+			}
 		}
 	})
 	// The error can be ignored: the model's task was already checked when `loss` was created.
@@ -125,7 +130,7 @@ func (r measurement) clearlyWorse(
 		return // The two models were evaluated on different rows, so their losses cannot be compared.
 	}
 	than.losses, r.losses = sumByGroup(than.losses, r.groups), sumByGroup(r.losses, r.groups)
-	c := eval.Compare(than.losses, r.losses)
+	c := eval.CompareByPeriod(than.losses, r.losses, r.periods)
 	if !c.Worse(zScore, r.minEffect) {
 		return
 	}

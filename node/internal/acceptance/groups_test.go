@@ -17,7 +17,9 @@ func TestAComparisonCountsGroups(t *testing.T) {
 	byOrder.losses = byLine.losses
 	_, _, _, lines := byLine.clearlyWorse(before, minZScore)
 	_, _, _, orders := byOrder.clearlyWorse(before, minZScore)
-	if !lines || orders {
-		t.Errorf("clearly worse: %v by line, %v by order", lines, orders)
+	byLine.periods = byOrder.groups
+	_, _, _, days := byLine.clearlyWorse(before, minZScore)
+	if !lines || orders || days {
+		t.Errorf("clearly worse: %v by line, %v by order, %v by day", lines, orders, days)
 	}
 }

@@ -97,7 +97,8 @@ func (c *conversion) isLossy() bool { return c.terms != nil && !c.terms.Keep() }
 // exampleSet holds the cached examples of one split, either as features (x and y) or as rows.
 // Streamed examples have no exampleSet.
 type exampleSet struct {
-	x, y []float32
+	x, y        []float32
+	calibration []bool // see family.SetCalibration
 	// ownedItems lists, for each example, the items that the customer already has. They are
 	// excluded from recommendations.
 	ownedItems [][]int32
@@ -294,7 +295,12 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 		k.tallied = k.tallied || tally
 		r.reserve(0, r.maxBytes/2)
 		work.Cache = &k.cache
-		work.Source, err = s.stream(stats)
+		source, err := s.stream(stats)
+		work.Source = source
+		if tally {
+			source.periods = schemas.PeriodsOf(r.DatedSchema())
+			family.SetCalibration(work.Cache, source.calibration)
+		}
 		return err
 	}
 	if err != nil {
@@ -302,6 +308,7 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	}
 	k.sets[store.Train], k.streamed = kept, false
 	work.X, work.Y, work.Cache = kept.x, kept.y, &k.cache
+	family.SetCalibration(work.Cache, &kept.calibration)
 	if kept.rows != nil {
 		work.Source = datasets.NewSource(stats, kept.rows)
 	}
@@ -419,12 +426,13 @@ func (r *Reader) Digest(h hash.Hash) error {
 // matrix returns the features and labels of the rows. If `held` is true, it also collects the items
 // that each row's owner already had.
 func (s *rows) matrix(stats *schemas.Statistics, held bool) (*exampleSet, error) {
-	width, at := stats.Schema().Features(), 0
+	width, at, periods := stats.Schema().Features(), 0, schemas.PeriodsOf(s.DatedSchema())
 	m := &exampleSet{x: make([]float32, s.n*width), y: make([]float32, s.n)}
 	err := s.each(held, func(rows []schemas.Row, has [][]int32) error {
 		if at += len(rows); at <= s.n {
 			stats.RowFeatures(rows, m.x[(at-len(rows))*width:at*width])
 			stats.RowLabels(rows, m.y[at-len(rows):at])
+			m.calibration = periods.AppendCalibration(m.calibration, rows...)
 		}
 		m.ownedItems = append(m.ownedItems, has...)
 		return nil

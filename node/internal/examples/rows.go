@@ -91,6 +91,7 @@ type selectionKey struct {
 	excludeTrained   bool
 	coarse           bool
 	seen             seenRange
+	periodsBack      int
 }
 
 // maxSelections is the maximum number of cached selections per table. A round needs up to six.
@@ -100,7 +101,7 @@ const maxSelections = 16
 // only the newest.
 func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, error) {
 	c := selectionKey{r.digest, r.second.digest, 0, part, w, max(r.minRows[part], 1), maxRows,
-		r.excludeTrained, r.coarse, r.seen}
+		r.excludeTrained, r.coarse, r.seen, r.periodsBack(part)}
 	if part == store.Validation {
 		c.first = r.arrived
 	}
@@ -108,6 +109,9 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, e
 		return &rows{Reader: r, selection: *known}, nil
 	}
 	from, err := r.startOf(w)
+	if err == nil {
+		from, err = r.coverPeriods(part, from)
+	}
 	if err == nil && part == store.Validation {
 		maxRows, err = r.listedLimit(maxRows)
 	}

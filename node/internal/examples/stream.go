@@ -21,6 +21,9 @@ type stream struct {
 	owners *ownerReader
 	w      *window // row buffer, used if owners is nil
 
+	periods     schemas.Periods
+	calibration *[]bool // for the rows read in this pass; see family.SetCalibration
+
 	rng    *rand.Rand    // nil for a pass in stored order
 	blocks []int32       // blocks not yet read in this pass
 	left   []schemas.Row // rows in the buffer that have not been read yet
@@ -31,7 +34,7 @@ type stream struct {
 const shuffleBytes = 16 * mib
 
 func (s *rows) stream(stats *schemas.Statistics) (_ *stream, err error) {
-	st := &stream{rows: s, stats: stats, width: stats.Schema().Features()}
+	st := &stream{rows: s, stats: stats, width: stats.Schema().Features(), calibration: new([]bool)}
 	if s.gathers {
 		st.owners, err = s.histories()
 	}
@@ -45,7 +48,7 @@ func (s *stream) Len() int { return s.n }
 func (s *stream) Room() int64 { return s.maxBytes / 2 }
 
 func (s *stream) Begin(rng *rand.Rand) {
-	s.rng, s.left, s.blocks = nil, nil, nil
+	s.rng, s.left, s.blocks, *s.calibration = nil, nil, nil, nil
 	seed := uint64(0)
 	if rng != nil {
 		seed = rng.Uint64()
@@ -110,6 +113,7 @@ func (s *stream) Read(x, y []float32) error {
 		n := min(len(y), len(s.left))
 		s.stats.RowFeatures(s.left[:n], x[:n*s.width])
 		s.stats.RowLabels(s.left[:n], y[:n])
+		*s.calibration = s.periods.AppendCalibration(*s.calibration, s.left[:n]...)
 		s.left, x, y = s.left[n:], x[n*s.width:], y[n:]
 	}
 	return nil

@@ -26,6 +26,7 @@ func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, e
 	if schemas.LabelDelay(own) < schemas.LabelDelay(offered) {
 		next.LabelDelay = offered.LabelDelay
 	}
+	next.SplitBy = cmp.Or(own.SplitBy, offered.SplitBy)
 	next.History = cmp.Or(own.History, offered.History)
 	for _, c := range offered.Columns {
 		if c.Entity && job.History != nil && !next.Columns[schemas.ColumnIndex(next, c.Name)].Entity {
@@ -116,6 +117,9 @@ func describe(was, now *schemas.Schema) (lines []string) {
 	}
 	if was.NoCustomers && !now.NoCustomers {
 		lines = append(lines, "remove noCustomers: erasures no longer skip the table")
+	}
+	if now.SplitBy != was.SplitBy {
+		lines = append(lines, "splitBy: new rows share their split within periods of "+now.SplitBy)
 	}
 	if now.TestSplit && !was.TestSplit {
 		lines = append(lines, "testSplit: imports reserve some rows for choir node compare")

@@ -21,6 +21,9 @@ func TestPrivateJobsObeyTheTablesSchema(t *testing.T) {
 	own.LabelDelay = "3d"
 	b.ok(b.store.SetSchema(own))
 	b.refuses(b.on(0, 0), "set a longer window")
+	own.LabelDelay, own.SplitBy = "1d", "1d"
+	b.ok(b.store.SetSchema(own))
+	b.refuses(b.on(0, 0), "remove splitBy")
 	own.LabelDelay, own.Columns[len(own.Columns)-2].Inherit = "1d", true
 	b.ok(b.store.SetSchema(own))
 	b.refuses(b.on(0, 0), "must be protected together")

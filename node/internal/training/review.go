@@ -28,6 +28,8 @@ type reviewer struct {
 	// The losses are kept only if the task compares the models with the one that is currently
 	// served.
 	evalLosses [][]float32
+	// periods numbers the period of each of those rows. It is empty without splitBy.
+	periods []int
 
 	comparer comparer
 	scores   bool // whether each model gets a scorecard
@@ -75,14 +77,23 @@ func (w *Trainer) review(
 	}
 	var ages [review.Bands]eval.Sample
 	var losses, kept []float32
+	dated, byPeriod := w.rows.DatedSchema(), eval.ByPeriod{}
+	periods, clusters := schemas.PeriodsOf(dated), schemas.NewClusterCounter(dated)
+	r.periods = nil
 	err = w.rows.ByAge(func(band int, inEvalWindow bool, c examples.Chunk) error {
 		var sum *model.Evaluation
 		if inEvalWindow {
 			sum = &e
 		}
 		losses = loss.Evaluate(losses[:0], c.Rows, c.OwnedItems, sum)
-		for _, l := range losses {
+		for i, l := range losses {
 			ages[band].Add(float64(l))
+			if period, ok := periods.Of(c.Rows[i]); ok {
+				byPeriod.Add(period, float64(l))
+			}
+			if inEvalWindow && periods.Exist() {
+				r.periods = append(r.periods, clusters.Add(c.Rows[i]))
+			}
 		}
 		if inEvalWindow && t.AgainstServed {
 			kept = append(kept, losses...)
@@ -91,6 +102,10 @@ func (w *Trainer) review(
 	})
 	if err != nil {
 		return e, err
+	}
+	excess := byPeriod.ExcessVariance()
+	for band := range ages {
+		ages[band].Squares += excess * float64(ages[band].Count)
 	}
 	r.add(t, ages, kept, loss.MinEffect())
 	err = w.addMisses(t, s, &e)
@@ -109,7 +124,7 @@ func (r *reviewer) add(
 	// The model that was just evaluated is the served model. Compare its loss on each row with that
 	// of every model evaluated before it. All models were given the same rows in the same order.
 	for _, losses := range r.evalLosses {
-		r.own.Gains = append(r.own.Gains, eval.Compare(kept, losses))
+		r.own.Gains = append(r.own.Gains, eval.CompareByPeriod(kept, losses, r.periods))
 	}
 	r.own.MinEffect = minEffect
 }

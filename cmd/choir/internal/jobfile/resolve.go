@@ -93,6 +93,9 @@ func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Wri
 	if err := s.negotiateBacktest(ctx, to); err != nil {
 		return err
 	}
+	if err := s.negotiateSplitBy(ctx, to, stderr); err != nil {
+		return err
+	}
 	if err := s.negotiateZone(ctx, to, stderr); err != nil {
 		return err
 	}

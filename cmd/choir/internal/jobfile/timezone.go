@@ -28,8 +28,12 @@ func (s *Submission) negotiateZone(ctx context.Context, to Federation, stderr io
 }
 
 // NegotiateZone removes the time zone from a pushed model's schema if nodes or coordinators are too
-// old to support time zones. Older nodes could not read the model otherwise.
+// old to support time zones. Older nodes could not read the model otherwise. The same applies to
+// splitBy.
 func (p *Pushed) NegotiateZone(ctx context.Context, to Federation) error {
+	if err := p.negotiateSplitBy(ctx, to); err != nil {
+		return err
+	}
 	if p.Model.Schema.Zone() == "" {
 		return nil
 	}

@@ -131,3 +131,21 @@ func TestPersonalModelsFitTheFederation(t *testing.T) {
 		}
 	}
 }
+
+func TestADraftedSplitByDoesNotKeepOlderMembersOut(t *testing.T) {
+	for i, to := range []federation{{protocol: protocol.V6}, {protocol: protocol.V5},
+		{protocol: protocol.V6, older: 1}} {
+		var stderr strings.Builder
+		s := zonedJob(t, "")
+		s.schema.SplitBy = "1d"
+		s.Spec, _ = s.resolve()
+		if err := s.Negotiate(t.Context(), withoutZones{to}, &stderr); err != nil {
+			t.Fatal(err)
+		}
+		kept := strings.Contains(string(s.Spec.Schema), "splitBy")
+		if kept != (i == 0) || kept != (s.Spec.Protocol == protocol.V6) ||
+			kept == strings.Contains(stderr.String(), "omits splitBy") {
+			t.Errorf("%+v: protocol %d, schema %s; %s", to, s.Spec.Protocol, s.Spec.Schema, &stderr)
+		}
+	}
+}

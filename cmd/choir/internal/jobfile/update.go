@@ -26,6 +26,11 @@ func (s *Submission) NegotiateUpdate(
 			return err
 		}
 	}
+	if !protocol.PeriodSplits.In(state.SchemaNeeds(present.Schema)) {
+		if err := s.negotiateSplitBy(ctx, to, stderr); err != nil {
+			return err
+		}
+	}
 	// If the existing job has no time zone, some of its nodes may run a version of choir that does
 	// not support time zones. Check for such nodes before the job update adds a zone.
 	if !protocol.TimeZones.In(state.SchemaNeeds(present.Schema)) {

@@ -180,6 +180,10 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	if s.NoCustomers {
 		w.line("noCustomers: ", true, "no row describes a customer, so erasures skip this table")
 	}
+	if s.SplitBy != "" {
+		w.line("splitBy: ", s.SplitBy, "rows of one such period share their split; every fifth period "+
+			"is validation")
+	}
 	if s.TestSplit {
 		w.line("testSplit: ", true, "reserve some rows for choir node compare")
 	}

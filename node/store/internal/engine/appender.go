@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"slices"
@@ -20,8 +19,11 @@ type Appender struct {
 	Import *ImportRecord
 	Now    int64 // default arrival time of rows, in Unix seconds
 	// Report decides which new rows wait for their outcome. It is nil without a label delay.
-	Report *LabelReport
-	groups *schemas.Keys // nil if the schema has no group column
+	Report  *LabelReport
+	groups  *schemas.Keys // nil if the schema has no group column
+	periods schemas.Periods
+	// These hold the splits of groups in an import by period.
+	storedGroups, newGroups splitsByGroup
 	// `place` is the sequence number of the import's last block, or 0 if the import has no blocks.
 	place uint64
 	// `rows` holds the contents of the block that is being filled: first the rows that were already
@@ -84,6 +86,7 @@ func (tx *Tx) AppendTo(id string) *Appender {
 	a := &Appender{tx: tx, Import: tx.EditImport(id), Now: tx.db.now().Unix()}
 	if tx.schema != nil {
 		a.Report, a.groups = NewLabelReport(tx.schema), schemas.GroupKeys(tx.schema)
+		a.periods = schemas.PeriodsOf(tx.schema)
 	}
 	if tx.base.state.Import(id) != nil {
 		for _, b := range slices.Backward(tx.base.state.Blocks) {
@@ -109,7 +112,7 @@ func (tx *Tx) NewImportID() string {
 
 // Add validates a row against the schema and appends a copy of it. It returns the sequence number
 // of the block that holds the row. If m.Arrived is 0, it defaults to a.Now. If m.FirstSeen is 0, it
-// defaults to m.Arrived. If the row has a group, the group decides its split instead of m.Part.
+// defaults to m.Arrived. The row's group or period, if any, decides its split instead of m.Part.
 func (a *Appender) Add(row schemas.Row, m Meta) (place uint64, err error) {
 	if err := schemas.CheckStored(a.tx.schema, row); err != nil {
 		return 0, err
@@ -127,10 +130,8 @@ func (a *Appender) AddUnchecked(row schemas.Row, m Meta) (place uint64, err erro
 	}
 	m.Arrived = cmp.Or(m.Arrived, a.Now)
 	m.FirstSeen = cmp.Or(m.FirstSeen, m.Arrived)
-	if a.groups != nil {
-		if group, ok := a.groups.Of(row); ok {
-			m.Part = PartOfHash(a.Import.Shares, binary.BigEndian.Uint64(group[:]))
-		}
+	if m.Part, err = a.partOf(row, m.Part); err != nil {
+		return 0, err
 	}
 	a.Report.Add(row, &m)
 	a.rows.add(row, m)

@@ -18,6 +18,8 @@ import (
 // DB is the open database of one table. It is safe for concurrent use. Only one process at a time
 // may open it.
 type DB struct {
+	groupSplits groupSplits
+
 	path    string
 	maxSize int64                    // file size in bytes above which new rows are rejected
 	bolt    atomic.Pointer[bbolt.DB] // the open bbolt file; compaction replaces it

@@ -53,6 +53,10 @@ type ImportRecord struct {
 	// test). A feedback row is assigned by the prediction that it belongs to, instead of by a key
 	// column.
 	ByKey bool `json:"by_key,omitempty"`
+	// ByPeriod is true if new rows with a date are split by Schema.SplitBy. GroupsByPeriod is true
+	// once that has applied to a group.
+	ByPeriod       bool `json:"by_period,omitempty"`
+	GroupsByPeriod bool `json:"groups_by_period,omitempty"`
 	// Salt is a secret that enters the split of rows without a key. Their splits are then independent
 	// random draws, whatever the file holds, so a private job can leave out the test rows.
 	Salt string `json:"salt,omitempty"`

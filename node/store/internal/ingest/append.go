@@ -273,10 +273,18 @@ func (b *batchWriter) findImport(tx *table.Tx) *engine.ImportRecord {
 	return nil
 }
 
+func (b *batchWriter) openImport(tx *table.Tx) (*engine.Appender, error) {
+	a, err := tx.OpenImport(b.importName(), b.shares)
+	if err == nil {
+		a.Import.ByPeriod = b.src.hasDefaultSplit() && tx.SplitsByPeriod()
+	}
+	return a, err
+}
+
 // addAll appends the rows to a table without a key. It assigns splits in the same way as for a
 // file.
 func (b *batchWriter) addAll(tx *table.Tx) error {
-	a, err := tx.OpenImport(b.importName(), b.shares)
+	a, err := b.openImport(tx)
 	if err != nil {
 		return err
 	}
@@ -322,7 +330,7 @@ func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
 	if b.Added == 0 {
 		return nil
 	}
-	a, err := tx.OpenImport(b.importName(), b.shares)
+	a, err := b.openImport(tx)
 	if err != nil {
 		return err
 	}

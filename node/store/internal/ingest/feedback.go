@@ -423,6 +423,8 @@ func feedbackAppender(tx *table.Tx) (a *engine.Appender) {
 		a = tx.NewImport(engine.FeedbackID, engine.Shares{})
 	}
 	a.Import.Feedback, a.Import.ByKey, a.Import.Shares = true, true, usualShares(tx.Base())
+	a.Import.ByPeriod = tx.SplitsByPeriod() &&
+		(a.Import.Shares == engine.DefaultShares() || a.Import.Shares == engine.SharesFor(tx.Schema()))
 	return a
 }
 

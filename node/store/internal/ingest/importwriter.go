@@ -61,6 +61,7 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, gate: tx.NewGate(),
 		part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
 		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
+	f.file.to.Import.ByPeriod = src.hasDefaultSplit() && tx.SplitsByPeriod()
 	f.owners = im.table.NewGroupOwners(tx.Schema())
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = math.MinInt64 // add raises it to the time of the newest row

@@ -120,6 +120,7 @@ func (im *Importer) successor(
 	schema = schema.After(older)
 	// The label delay cannot be removed, because stored rows may be waiting or lack a label.
 	schema.LabelDelay = cmp.Or(given.LabelDelay, held.LabelDelay)
+	schema.SplitBy = cmp.Or(given.SplitBy, held.SplitBy)
 	return schema.WithZone(cmp.Or(given.Zone(), held.Zone())), nil
 }
 

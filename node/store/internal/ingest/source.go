@@ -56,6 +56,9 @@ func (src *Source) shares(table *schemas.Schema) (engine.Shares, error) {
 	return src.Shares, src.Shares.Validate()
 }
 
+// hasDefaultSplit reports whether the source leaves the split to the table.
+func (src *Source) hasDefaultSplit() bool { return src.Part == "" && src.Shares == engine.Shares{} }
+
 // watchZones makes the source's reader report which timestamps have no time zone. This is needed
 // only to decide whether a row of an erased customer predates the erasure, so it is enabled only if
 // the node has tombstones.

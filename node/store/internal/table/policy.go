@@ -28,6 +28,9 @@ type Policy struct {
 	dir string
 	box *seal.Box
 
+	// IgnoresSplitBy is true on a device, whose few rows may all be from one day.
+	IgnoresSplitBy atomic.Bool
+
 	tombstones atomic.Pointer[forget.Tombstones]
 	keep       atomic.Pointer[Keep]
 	expiry     atomic.Pointer[ExpiryState]

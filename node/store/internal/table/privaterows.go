@@ -32,6 +32,12 @@ func HasInherited(st *engine.State) bool {
 		st.FindImport(func(r *engine.ImportRecord) bool { return r.Inherited }) != nil
 }
 
+// SplitsGroupsByPeriod reports whether a row's split may depend on the date of another row.
+func SplitsGroupsByPeriod(st *engine.State) bool {
+	return schemas.SplitsGroupsByPeriod(st.Schema) ||
+		st.FindImport(func(r *engine.ImportRecord) bool { return r.GroupsByPeriod }) != nil
+}
+
 // TrainsPrivately reports whether a differentially private job trains on a block. This is the case
 // if the block's import assigns any rows to the training split. The job still skips any test rows
 // in the block.

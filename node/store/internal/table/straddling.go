@@ -15,7 +15,8 @@ import (
 //
 // A group's hash selects one of 100 buckets, and the percentages map buckets to splits. So no group
 // straddles unless some bucket occurs in both splits. That test needs 32 bytes per block, and reads
-// only blocks that have changed. Only if it fails are the rows sorted by group, on disk.
+// only blocks that have changed. Only if it fails are the rows sorted by group, on disk. It always
+// fails for groups that are split by period.
 
 // Straddling identifies the validation rows whose group also has training rows. It maps a block's
 // index to one bit for each row that ReadWithWaiting returns. It must not be modified.

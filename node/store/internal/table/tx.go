@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/sorter"
@@ -74,6 +75,11 @@ func (tx *Tx) DropImport(id string) {
 		tx.keepImportLog()
 	}
 	tx.engineTx.DropImport(id)
+}
+
+// SplitsByPeriod reports whether Schema.SplitBy applies to new rows with the default percentages.
+func (tx *Tx) SplitsByPeriod() bool {
+	return schemas.PeriodsOf(tx.Schema()).Exist() && !tx.table.policy.IgnoresSplitBy.Load()
 }
 
 // Now returns the arrival time for new rows.
