@@ -132,7 +132,8 @@ func TestFoldsAndCalibrationCountDays(t *testing.T) {
 	}
 	// A scale of 192 covers 80 %. Twelve days of similar rows justify only a part of that correction.
 	goal := intervalGoal{.8, -999, 999, true}
-	few, many := goal.calibrate(alike, blend{}.prediction()), goal.calibrate(mixed, blend{}.prediction())
+	few := goal.calibrate(alike, blend{}.prediction())
+	many := goal.calibrate(mixed, blend{}.prediction())
 	if sizes[0] != 120 || countGroups(alike) != 12 || int(many.Scale) != 192 || few.Scale < 160 ||
 		few.Scale > 175 {
 		t.Errorf("folds %v, %d days, scales %v and %v", sizes, countGroups(alike), few, many)

@@ -269,6 +269,18 @@ func TestIntervalsHoldTheirShare(t *testing.T) {
 	}
 }
 
+func TestMarksChooseTheCalibrationRows(t *testing.T) {
+	e := New(Shape{Inputs: []Input{{64, false}, {65, false}}, Objective: Interval(.1, .9), Depth: 1})
+	rows, err := e.Prepare([]float32{1, 1, 1, 1}, []float32{0, 0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows.Reserve(&[]bool{false, true, false}, 1)
+	if !rows.heldOut[0] || rows.heldOut[1] {
+		t.Errorf("held out: %v", rows.heldOut)
+	}
+}
+
 // If there are few distinct rows, none are held out for calibration, because all copies of a row
 // would be held out together.
 func TestFewKindsOfRowsAreAllFitted(t *testing.T) {

@@ -6,11 +6,15 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -87,5 +91,48 @@ func TestMalformedReviewsAreDeclined(t *testing.T) {
 		task.Reviewed = reviewed
 		_, err := b.work(t.Context(), task)
 		nodetest.WantError(t, err, "models to compare")
+	}
+}
+
+// The 20 rows of a day are equal, so they are worth about one observation.
+func TestAReviewCountsDays(t *testing.T) {
+	t.Parallel()
+	variances := func(splitBy string) (gain, loss float64) {
+		b, s := newTestTrainer(t, "shop", 1, 0), nodetest.ParseSchema(t, `{"name":"s","unit":"row",
+			"label":"y","columns":[{"name":"at","kind":"time"},{"name":"x","kind":"numeric","max":99},
+			{"name":"y","kind":"boolean"}]}`)
+		b.Tables, s.SplitBy = storetest.Tables(t, t.TempDir()), splitBy
+		table, text := fedtest.Must(b.Tables.SetSchema("", s)), "at,x,y\n"
+		for i := range 400 {
+			text += fmt.Sprintf("2020-03-%02d,%d,%d\n", 1+i/20, i/20*7%20, i/40%2)
+		}
+		storetest.Import(t, table, store.Train, "at,x,y\n2020-01-01,0,0\n2020-01-02,20,1\n")
+		storetest.Import(t, table, store.Validation, text)
+		round := b.task(func(t *choirv1.Task) {
+			t.Kind, t.Job.Schema = choirv1.RoundKind_ROUND_KIND_STATISTICS, s.Encode()
+			t.Protocol = protocol.V6
+		})
+		stats := fedtest.Must(schemas.NewStatistics(s, b.do(round).Scalars))
+		for seed := range uint64(2) {
+			network := b.lastJob.Network
+			round.Candidates = append(round.Candidates, b.publish(&model.Model{Name: "toy", Schema: s,
+				Variant: "float32", Network: network, Statistics: stats, Params: network.Initial(seed)}))
+		}
+		round.Kind, round.Model = choirv1.RoundKind_ROUND_KIND_EVALUATE, round.Candidates[0]
+		round.Reviewed, round.AgainstServed = []uint32{0, 1}, true
+		layout := review.Layout{Schema: s, Models: 2, Served: true}
+		r := fedtest.Must(layout.Read(b.do(round).Scalars, 1, 1))
+		var all eval.Moments
+		for _, band := range r.Models[0].Ages {
+			all = all.Plus(band)
+		}
+		unit := math.Ldexp(1, 2*int(r.Exponent))
+		return unit * r.Models[0].Gain.Variance(), unit * all.Variance()
+	}
+	rowGain, rowLoss := variances("")
+	dayGain, dayLoss := variances("1d")
+	gain, loss := dayGain/rowGain, dayLoss/rowLoss
+	if !(math.Abs(gain-20*20./19) < .01 && loss > 10 && loss < 40) {
+		t.Errorf("days multiply the variance of the gain by %v, and of the loss by %v", gain, loss)
 	}
 }

@@ -64,7 +64,8 @@ The examples are divided into training, validation and test splits:
   tinyshakespeare   validation is the last tenth
   online-retail     test is each customer's last product;
                     validation is the product before it
-  a data file       70 %, 10 % and 20 %; with --test, 90 % and 10 %
+  a data file       70 %, 10 % and 20 %; with --test, 90 % and 10 %;
+                    with splitBy in the schema, every fifth day is held out
 
 These architectures take IDs as input, and go with the following public data sets:
 
