@@ -20,10 +20,11 @@ func (c Card) Masked(kind schemas.Kind, weight int64, secret [32]byte) Card {
 	if c.Weight == 0 {
 		// The rows have one class. Report a tie, or the sum of the weights would name this node.
 		tie := Pair{.5}
-		c = Card{Rows: c.Rows, Weight: 1, Model: tie, Baselines: []Pair{tie}, Variances: []Pair{{}}}
+		c = Card{Rows: c.Rows, Weight: 1, Folds: 1, Model: tie, Baselines: []Pair{tie},
+			Variances: []Pair{{}}}
 	}
 	c = c.WithWeight(1)
-	c.Weight, c.Folds = 1, folds
+	c.Weight, c.Folds = 1, folds*min(c.Folds, 1)
 	for i := range c.Model {
 		own := blur(&c.Model[i], secret)
 		for b := range c.Baselines {

@@ -154,3 +154,18 @@ func TestTheStrongestBaselineIsChosenAfterSumming(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestValidationLeavesOutTheFirstSeason(t *testing.T) {
+	rows := drawRows(rand.New(rand.NewPCG(1, 2)), 100, 1, func(x float64) float64 { return 50 * x })
+	s, known := trainedOn(t, numberLabel, rows)
+	known.Series, rows.Naive = true, make([]history.Naive, 10)
+	for _, row := range rows.Rows[10:] {
+		rows.Naive = append(rows.Naive, history.Naive{Seasonal: row[1] + 1, HasSeason: true})
+	}
+	sheet := s.NewValidationSheet(known)
+	sheet.Add(rows, predicting(func(x float64) []float32 { return s.OutputsFor(50*x + 2) }))
+	got := sheet.Card().Summary(s.kind(), 0, Confidence)
+	if sheet.Card().Rows != 100 || math.Abs(got.Baseline-1)+math.Abs(got.Model-2) > 1e-3 {
+		t.Errorf("%+v", got)
+	}
+}

@@ -33,6 +33,9 @@ func (v *ValidationSheet) AddMisses(n int64) { v.all.AddMisses(n) }
 // Card is like Sheet.Card. Its rows and its weight count the first season too.
 func (v *ValidationSheet) Card() Card {
 	all, seasonal := v.all.Card(0), v.seasonal.Card(0)
+	if v.all.scorer.Stats.Schema().SplitBy != "" && all.Folds < MinGroups {
+		all.Folds = 0 // all nodes have the same few days, so they must not add up to a verdict
+	}
 	if 4*seasonal.Rows < all.Rows || seasonal.Folds < MinGroups {
 		return all
 	}

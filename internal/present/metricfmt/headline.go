@@ -155,7 +155,7 @@ func (h *Headline) String() string {
 		return h.reason
 	}
 	text := metric + " " + h.where
-	if h.OffsetRemoved {
+	if h.OffsetRemoved && h.Metric != "auc" { // an offset does not change a ranking
 		text += ", without each node's mean error"
 	}
 	if baseline == "" {
