@@ -68,6 +68,10 @@ func (c Comparison) Worse(z float64, effect MinEffect) bool {
 	if candidate-reference < max(effect.Relative*reference, effect.Absolute) {
 		return false
 	}
+	// One or two periods cannot tell a worse model from an unusual day, unless it is far worse.
+	if c.periods > 0 && c.periods < MinPeriods {
+		return candidate >= grossRatio*reference && c.relativeGain.meanBelowZero(z, 0)
+	}
 	return c.Gain.meanBelowZero(z, c.periods) ||
 		candidate >= grossRatio*reference && c.relativeGain.meanBelowZero(z, c.periods)
 }

@@ -64,9 +64,12 @@ func (s Sample) mean() float64 { return s.Sum / float64(max(s.Count, 1)) }
 // deviance returns the sum of the squared deviations from the mean.
 func (s Sample) deviance() float64 { return max(s.Squares-s.Sum*s.mean(), 0) }
 
-// CompareByPeriod is like Compare, but its variances and degrees of freedom count periods, if there
-// are enough. `periods` is empty, or holds each row's period.
+// CompareByPeriod is like Compare, but its variances and degrees of freedom count periods.
+// `periods` is empty, or holds each row's period.
 func CompareByPeriod(reference, candidate []float32, periods []int) Comparison {
+	if len(periods) == 0 {
+		return Compare(reference, candidate)
+	}
 	c, gain, relative := Compare(reference, candidate), ByPeriod{}, ByPeriod{}
 	for i, period := range periods {
 		if row := Compare(reference[i:i+1], candidate[i:i+1]); row.Rows() > 0 {
@@ -74,10 +77,8 @@ func CompareByPeriod(reference, candidate []float32, periods []int) Comparison {
 			relative.Add(period, row.relativeGain.Sum)
 		}
 	}
-	if len(gain) >= MinPeriods {
-		c.periods = int64(len(gain))
-		c.Gain.Squares += (gain.DesignEffect() - 1) * c.Gain.deviance()
-		c.relativeGain.Squares += (relative.DesignEffect() - 1) * c.relativeGain.deviance()
-	}
+	c.periods = int64(len(gain))
+	c.Gain.Squares += (gain.DesignEffect() - 1) * c.Gain.deviance()
+	c.relativeGain.Squares += (relative.DesignEffect() - 1) * c.relativeGain.deviance()
 	return c
 }

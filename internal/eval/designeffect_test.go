@@ -18,6 +18,11 @@ func TestAComparisonCountsPeriods(t *testing.T) {
 	if stdErr := math.Sqrt(c.Gain.deviance()) / 200; math.Abs(stdErr-.375) > 1e-9 || c.Rows() != 200 {
 		t.Errorf("standard error %v on %d rows", stdErr, c.Rows())
 	}
+	oneDay := make([]int, 200)
+	if CompareByPeriod(reference, candidate, oneDay).Worse(1, MinEffect{}) ||
+		!CompareByPeriod(reference, broken, oneDay).Worse(3, MinEffect{}) {
+		t.Error("one day must reject only a broken model")
+	}
 	if c.Worse(2, MinEffect{}) || !CompareByPeriod(reference, candidate, nil).Worse(3, MinEffect{}) ||
 		!CompareByPeriod(reference, broken, days).Worse(3, MinEffect{}) {
 		t.Error("want a significant result only for independent rows, and for a broken model")

@@ -106,7 +106,7 @@ func (e *Ensemble) hasFewDistinctRows() bool {
 	return kinds <= maxDistinctWithoutHoldOut
 }
 
-// Reserve replaces the choice of calibration rows, if there are marks. The rows start at mark `first`.
+// Reserve replaces the choice of calibration rows, if there are marks. Row 0 has mark `first`.
 func (r *Rows) Reserve(marks *[]bool, first int) {
 	if marks != nil && len(*marks) > 0 {
 		copy(r.heldOut, (*marks)[first:])
