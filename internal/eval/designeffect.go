@@ -14,7 +14,8 @@ type ByPeriod map[int]Sample
 
 // Add adds a number to a period, unless it is NaN.
 func (p ByPeriod) Add(period int, x float64) {
-	if s := p[period]; !math.IsNaN(x) {
+	if !math.IsNaN(x) {
+		s := p[period]
 		s.Add(x)
 		p[period] = s
 	}

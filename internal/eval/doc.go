@@ -33,8 +33,8 @@
 //
 // Other decisions use other significance tests:
 //
-//   - `choir try` bases its verdict on a 95 % [ClusteredInterval], which needs at least 5 clusters
-//     (internal/workflow/tryout).
+//   - A verdict against a baseline or local training uses a confidence interval, such as
+//     [ClusteredInterval], which needs at least 5 clusters (internal/eval/scorecard).
 //   - A personal model chooses how to combine its parts with [Sample.MeanAboveZero]. It requires 2
 //     standard errors when it scales the residual trees, and 1.5 when it weights the local trees
 //     (internal/predict/personal).
@@ -45,7 +45,7 @@
 //     standard errors, depending on its kind (internal/eval/review).
 //   - Live metrics are compared with each node's median. A drop is significant at 4.5 standard
 //     errors for all nodes together, and at 5.5 for a single node (internal/eval/livequality).
-//   - A release raises an alert unless it leads its baseline by 3 standard errors, and by enough
+//   - A release with a pooled baseline must lead it by 3 standard errors, and by enough
 //     for [Chance.Beaten] (internal/eval/baseline).
 //
 // Two decisions use no significance test:

@@ -2,7 +2,6 @@ package livequality
 
 import (
 	"fmt"
-	"strings"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
@@ -43,7 +42,7 @@ func NewHeadline(source string, kind schemas.Kind, m *choirv1.Scorecard) *Headli
 		Served: float64(m.Model) / 1e6, Baseline: float64(m.Baseline) / 1e6,
 		AveragePrecision:  float64(m.AveragePrecision) / 1e6,
 		BaselinePrecision: float64(m.BaselinePrecision) / 1e6}
-	h.BaselineName = strings.TrimPrefix(scorecard.Baseline(m.Strongest).Name(m.Metric), "each node's ")
+	h.BaselineName = scorecard.Baseline(m.Strongest).NameOnNode(m.Metric)
 	for _, f := range scorecard.CardFigures(kind) {
 		if f.Key == m.Metric {
 			h.Title = f.Title

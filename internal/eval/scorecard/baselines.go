@@ -38,19 +38,27 @@ func IsSeries(s *schemas.Schema) bool {
 
 // Name returns a short name, such as "seasonal naive". `metric` is the key of the compared metric.
 func (b Baseline) Name(metric string) string {
+	if b == Constant {
+		return "each node's " + b.NameOnNode(metric)
+	}
+	return b.NameOnNode(metric)
+}
+
+// NameOnNode is Name for the results of a single node.
+func (b Baseline) NameOnNode(metric string) string {
 	switch {
 	case b == SeasonalNaive:
 		return "seasonal naive"
 	case b >= MovingAverage:
 		return "moving average"
 	case metric == "rmse":
-		return "each node's mean"
+		return "mean"
 	case metric == "ndcg@10":
-		return "each node's most popular items"
+		return "most popular items"
 	case metric == "accuracy":
-		return "each node's most common class"
+		return "most common class"
 	}
-	return "each node's class frequencies"
+	return "class frequencies"
 }
 
 // Known summarises the labels that a node had before the scored rows.
