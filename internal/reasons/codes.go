@@ -150,6 +150,7 @@ const (
 	BelowBaseline   Code = "BELOW_BASELINE"
 	TooFewEvaluated Code = "TOO_FEW_EVALUATED"
 	BaselineUnknown Code = "BASELINE_UNKNOWN"
+	TooFewPeriods   Code = "TOO_FEW_PERIODS"
 	NeedsPublicRows Code = "NEEDS_PUBLIC_ROWS"
 )
 

@@ -149,6 +149,7 @@ var texts = map[Code]string{
 		"but at least %s are needed",
 	BaselineUnknown: "the baseline is unknown, because the release was not evaluated on a table's " +
 		"rows, or a node or coordinator ran an older version of choir",
+	TooFewPeriods: "a comparison with the baseline needs validation rows from at least %s days",
 	NeedsPublicRows: "the baseline is unknown, because a private job is evaluated only on public " +
 		"rows; set validation to a file of public rows",
 

@@ -61,8 +61,7 @@ func (b Metrics) Judge(
 		why = reasons.New(reasons.TooFewEvaluated,
 			format.Count(b.RareGroups, unit)+" outside the most frequent class", minRareGroups)
 	case c.Verdict == string(scorecard.TooFewRows): // there are enough groups, so folds are days
-		why = reasons.New(reasons.TooFewEvaluated,
-			"at most "+format.Count(scorecard.MinGroups-1, "day"), scorecard.MinGroups)
+		why = reasons.New(reasons.TooFewPeriods, scorecard.MinGroups)
 	case byMetric:
 	case byLoss:
 		own, base = figure(metrics[last], values[last]), figure(metrics[last], b.Loss)

@@ -1,6 +1,7 @@
 package livequality
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -25,6 +26,9 @@ func KindOf(metric string) schemas.Kind {
 // AddCard adds the shared model's card to the point that AddPoint has added, and rounds it alike.
 func AddCard(m *choirv1.ModelCondition, c scorecard.Card, offsetRemoved bool) {
 	out := &choirv1.LiveCard{Day: m.Days[len(m.Days)-1], OffsetRemoved: offsetRemoved}
+	if c.Folds < scorecard.MinLivePeriods {
+		out.FewPeriods = uint32(c.Folds)
+	}
 	second := scorecard.CardFigures(KindOf(m.Metric))[1].Key
 	for _, sums := range slices.Concat([]scorecard.Pair{c.Model}, c.Baselines) {
 		first := Score{Weight: c.Weight, Sum: sums[0]}.Value(m.Metric)
@@ -49,7 +53,7 @@ func sanitizeCards(m *choirv1.ModelCondition, all []*choirv1.LiveCard) (kept []*
 		first, second := truncate(c.GetFirst(), n), truncate(c.GetSecond(), n)
 		if len(first) > 1 && len(first) == len(second) && !invalid(0, first) && !invalid(1, second) {
 			kept = append(kept, &choirv1.LiveCard{Day: day, First: slices.Clone(first),
-				Second: slices.Clone(second), OffsetRemoved: c.OffsetRemoved})
+				Second: slices.Clone(second), OffsetRemoved: c.OffsetRemoved, FewPeriods: c.FewPeriods})
 		}
 	}
 	return kept
@@ -68,13 +72,13 @@ func cardOn(day uint32, all []*choirv1.LiveCard) *choirv1.LiveCard {
 type fleetCards struct {
 	days                       [liveDays]scorecard.Live
 	offsetRemoved, lacksSecond bool
+	uncovered                  int64 // rows without a card
 }
 
 func (f *fleetCards) add(s series, p point, newest uint32) {
 	var card scorecard.Live
-	switch c := cardOn(p.day, s.report.Cards); {
-	case s.baskets:
-		card = p.Beside(p.Popularity / p.Weight)
+	c := cardOn(p.day, s.report.Cards)
+	switch {
 	case c != nil:
 		var all []scorecard.Pair
 		for i, first := range c.First {
@@ -83,15 +87,20 @@ func (f *fleetCards) add(s series, p point, newest uint32) {
 		}
 		card, f.offsetRemoved = p.card(all...), f.offsetRemoved || c.OffsetRemoved
 	case s.report.Metric == "auc": // older nodes send no cards, but this baseline needs none
-		card, f.lacksSecond = p.Beside(.5), true
+		card, f.lacksSecond = p.card(scorecard.Pair{p.Sum / p.Weight}, scorecard.Pair{.5}), true
+	default:
+		f.uncovered += p.Rows
+		return
 	}
 	day := &f.days[liveDays-1-(newest-p.day)]
 	*day = scorecard.SumLive(*day, card)
+	// Nodes have the same periods, so these do not add up.
+	day.Folds = max(day.Folds, int64(cmp.Or(c.GetFewPeriods(), scorecard.MinLivePeriods)))
 }
 
 func (f *fleetCards) message(metric string, rareClasses bool) *choirv1.Scorecard {
 	m := scorecard.LiveMessage(KindOf(metric), rareClasses, f.days[:])
-	if m == nil {
+	if m == nil || f.uncovered > scorecard.SumLive(f.days[:]...).Rows {
 		return nil
 	}
 	m.OffsetRemoved = f.offsetRemoved
@@ -99,12 +108,6 @@ func (f *fleetCards) message(metric string, rareClasses bool) *choirv1.Scorecard
 		m.AveragePrecision, m.BaselinePrecision = 0, 0
 	}
 	return m
-}
-
-// Beside returns the card of a score that has a value, given its only baseline. For a basket
-// recommender that is popularity: it need not beat buy-again, which cannot recommend new items.
-func (s Score) Beside(baseline float64) scorecard.Live {
-	return s.card(scorecard.Pair{s.Sum / s.Weight}, scorecard.Pair{baseline})
 }
 
 // card returns a card of the score's rows, with the metrics of a model and then its baselines.

@@ -33,8 +33,11 @@ func scorecardOf(rare bool, nodes ...NodeReport) *choirv1.Scorecard {
 }
 
 func TestLiveScorecards(t *testing.T) {
-	baskets := report("ndcg@10", 900, 900, pairs{{.3}})
-	AddBaselines(baskets.Condition, Score{Weight: 1}.WithBaselines(.1, .4))
+	oneDay, farWorse := report("rmse", 500, 500, pairs{{1.2, .9}, {1, .8}}), pairs{{100, 5}, {1, .5}}
+	oneDay.Condition.Cards[0].FewPeriods = 1
+	if got := scorecardOf(false, oneDay, report("rmse", 900, 900, pairs{{1}})); got != nil {
+		t.Errorf("one upgraded node speaks for all: %v", got)
+	}
 	rare := report("auc", 9000, 36, pairs{{.9012, .3149}, {.5, .00404}})
 	for want, got := range map[string]*choirv1.Scorecard{
 		// Each node has a baseline of 1, but the sums are √25, √41 and √16. The old node is left out.
@@ -53,7 +56,8 @@ func TestLiveScorecards(t *testing.T) {
 			report("accuracy", 900, 900, pairs{{.9, .2}, {.9, .4}})),
 		"accuracy 900000 900000 0 not_better 0 0": scorecardOf(false,
 			report("accuracy", 900, 900, pairs{{.9, .4}, {.9, .4}})),
-		"ndcg@10 300000 100000 0 better 0 0": scorecardOf(false, baskets),
+		"rmse 1100000 1000000 0 too_few_rows 0 0": scorecardOf(false, oneDay, oneDay, oneDay),
+		"rmse 10000000 1000000 0 not_better 0 0":  scorecardOf(false, report("rmse", 60, 60, farWorse)),
 	} {
 		if text := fmt.Sprintln(got.Metric, got.Model, got.Baseline, got.Strongest, got.Verdict,
 			got.AveragePrecision, got.BaselinePrecision); text != want+"\n" {

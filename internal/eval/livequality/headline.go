@@ -25,15 +25,14 @@ type Headline struct {
 	Rows         int64             `json:"rows,omitempty"` // only for live rows or baskets
 	Metric       string            `json:"metric"`         // a key, such as auc
 	Title        string            `json:"title"`
-	Served       float64           `json:"served"`
+	Served       float64           `json:"value"`
 	Baseline     float64           `json:"baseline"`
 	BaselineName string            `json:"baseline_name"`
-	Verdict      scorecard.Verdict `json:"against_baseline"`
+	Verdict      scorecard.Verdict `json:"verdict"`
 	// These are set only for a rare boolean label.
 	AveragePrecision  float64 `json:"average_precision,omitempty"`
 	BaselinePrecision float64 `json:"baseline_precision,omitempty"`
-	// BuyAgain is set only for a basket recommender.
-	BuyAgain *float64 `json:"buy_again,omitempty"`
+	Baskets           bool    `json:"baskets,omitempty"` // true if Rows counts baskets
 }
 
 // NewHeadline converts one node's scorecard.
@@ -59,8 +58,8 @@ func (h Headline) String() string {
 		own, base = format.MetricPair(h.AveragePrecision, h.BaselinePrecision)
 		text += fmt.Sprintf(", average precision %s, baseline %s", own, base)
 	}
-	if h.BuyAgain != nil {
-		text, unit = text+", buy-again "+format.Metric(*h.BuyAgain), "basket"
+	if h.Baskets {
+		unit = "basket"
 	}
 	if h.Source == SourceLive {
 		text = fmt.Sprintf("live %s, on %s that arrived in the last %d days", text,

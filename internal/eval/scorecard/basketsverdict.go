@@ -50,13 +50,24 @@ func JudgeBaskets(baskets int64, sums []int64) (own, base *choirv1.Figure, why *
 // BasketVerdict applies JudgeBaskets to the outcomes of all nodes.
 func BasketVerdict(served []basket.Outcome) Verdict {
 	e := basket.Sum(served)
-	switch _, _, why := JudgeBaskets(e.Examples, e.Sums); {
-	case e.Examples < minBaskets:
+	return BasketSumsVerdict(e.Examples, e.Sums)
+}
+
+// BasketSumsVerdict returns the verdict of JudgeBaskets.
+func BasketSumsVerdict(baskets int64, sums []int64) Verdict {
+	switch _, _, why := JudgeBaskets(baskets, sums); {
+	case baskets < minBaskets:
 		return TooFewRows
 	case why != nil:
 		return NotBetter
 	}
 	return Better
+}
+
+// IsBelowBaseline is the part of JudgeBaskets that needs only the means over whole baskets.
+func IsBelowBaseline(served, baseline float64, baskets int64) bool {
+	count := baskets * basket.SumUnit
+	return leads(int64(baseline*float64(count)), int64(served*float64(count)), count, 2)
 }
 
 // leads reports whether the mean a/count exceeds b/count by a tenth, and by z standard errors of a

@@ -16,6 +16,10 @@ const (
 	// minLiveRows is the number of independent rows that can show a model to be no better. Rare
 	// classes and long tails need more.
 	minLiveRows = 200
+	// MinLivePeriods is the number of periods that those rows must cover in a table with splitBy.
+	MinLivePeriods = 3
+	// farWorse is the ratio of errors that shows a model to be no better on fewer rows or periods.
+	farWorse = 1.5
 	// maxLiveRows caps the rows in a significance test. Beyond it, the rounding of reports and the
 	// sampling of known labels matter more than chance.
 	maxLiveRows = 2500
@@ -24,7 +28,7 @@ const (
 )
 
 // Live is a card of rows that arrived after a release. Reports have no variances, so its verdict
-// rests on the number of rows.
+// rests on the number of rows. Its Folds count periods in a table with splitBy.
 type Live struct {
 	Card
 	// Noise is the sum of Weight² / independent rows over the parts; see NewLive.
@@ -50,8 +54,9 @@ func SumLive(parts ...Live) (sum Live) {
 
 // LiveMessage is Card.Message for one card per day, oldest first. It returns nil without metrics.
 //
-// A model is Better if its lead is significant, and NotBetter if it is negligible on enough rows.
-// The latter must not depend on a single day, and ends when the newest day is clearly better.
+// A model is Better if its lead is significant, and NotBetter if it is negligible on enough rows or
+// the model is far worse. That must not depend on one of several days, and ends when the newest day
+// is clearly better.
 func LiveMessage(kind schemas.Kind, rareClasses bool, days []Live) *choirv1.Scorecard {
 	days = slices.DeleteFunc(slices.Clone(days), func(d Live) bool { return d.Weight == 0 })
 	if len(days) == 0 {
@@ -59,7 +64,8 @@ func LiveMessage(kind schemas.Kind, rareClasses bool, days []Live) *choirv1.Scor
 	}
 	all := SumLive(days...)
 	m, e := all.Message(kind, rareClasses && kind == schemas.Category, Confidence), all.evidence(kind)
-	fails := e.rows >= minLiveRows && !e.large && !days[len(days)-1].evidence(kind).significant
+	enough := e.farWorse || e.rows >= minLiveRows && all.Folds >= MinLivePeriods
+	fails := enough && !e.large && !days[len(days)-1].evidence(kind).significant
 	for i := 0; fails && len(days) > 1 && i < len(days); i++ {
 		rest := SumLive(slices.Concat(days[:i], days[i+1:])...).evidence(kind)
 		fails = !rest.large && !rest.significant
@@ -79,6 +85,7 @@ func LiveMessage(kind schemas.Kind, rareClasses bool, days []Live) *choirv1.Scor
 type evidence struct {
 	significant, large bool
 	rows               float64 // equivalent number of rows with balanced classes or normal errors
+	farWorse           bool
 }
 
 func (l Live) evidence(kind schemas.Kind) evidence {
@@ -89,21 +96,27 @@ func (l Live) evidence(kind schemas.Kind) evidence {
 	likelier := func(s Summary, natsPerRow float64) bool {
 		return 2*n*natsPerRow > liveZScore*liveZScore && s.Model < roundingRatio*s.Baseline
 	}
-	higher := func() bool { return own-base > liveZScore*eval.ProportionStdErr((own+base)/2, n/2) }
+	// Reports round a proportion to 0.01.
+	higher := own-base > max(.015, liveZScore*eval.ProportionStdErr((own+base)/2, rows/2))
+	// The second metric is the MAE or the cross entropy, which one outlier hardly changes.
+	far := second.Metric.Lower && second.Model > farWorse*second.Baseline
 	switch kind {
 	case schemas.Boolean:
-		return evidence{own-base > liveZScore/math.Sqrt(12*n), eval.Chance{}.Beaten(0, 0, &own), 4 * rows}
+		return evidence{significant: own-base > liveZScore/math.Sqrt(12*n),
+			large: eval.Chance{}.Beaten(0, 0, &own), rows: 8 * rows}
 	case schemas.Category:
 		chance := eval.Chance{Accuracy: base, Loss: second.Baseline}
-		return evidence{higher() || likelier(second, second.Baseline-second.Model),
-			chance.Beaten(own, second.Model, nil), rows * min(1, 4*(1-base))}
+		return evidence{significant: higher || likelier(second, second.Baseline-second.Model),
+			large: chance.Beaten(own, second.Model, nil), rows: rows * min(1, 4*(1-base)),
+			farWorse: far && 1-own > farWorse*(1-base) && rows*(base-own) > liveZScore*liveZScore}
 	case schemas.Numeric:
 		// (MAE / RMSE)² is 2/π for normal errors, and near 0 if an outlier decides the RMSE.
 		even := min(1, math.Pi/2*math.Pow(second.Model/own, 2))
-		return evidence{likelier(first, math.Log(base/own)),
-			eval.Chance{Loss: base * base}.Beaten(0, own*own, nil), rows * even * even}
+		return evidence{significant: likelier(first, math.Log(base/own)),
+			large: eval.Chance{Loss: base * base}.Beaten(0, own*own, nil), rows: rows * even * even,
+			farWorse: far && own > farWorse*base}
 	}
-	return evidence{higher(), own > 1.1*base, n * min(1, 4*base)}
+	return evidence{significant: higher, large: own > 1.1*base, rows: n * min(1, 4*base)}
 }
 
 // Against is like Card, but the only baseline is the first model of another sheet of the same rows.

@@ -1,5 +1,7 @@
 package scorecard
 
+import "choir.example/model"
+
 // ValidationSheet is a Sheet for one model on validation rows. Unlike later rows, these reach back
 // to the start of each series, where the naive forecasts have nothing to repeat and any model beats
 // them. Its metrics therefore leave out the first season, if a quarter of the rows remain.
@@ -11,12 +13,12 @@ func (s Scorer) NewValidationSheet(k *Known) *ValidationSheet {
 }
 
 // Add scores a batch. It calls the model once for each row, in order.
-func (v *ValidationSheet) Add(b Batch, model Predictor) {
+func (v *ValidationSheet) Add(b Batch, p Predictor) {
 	var seasonal Batch
 	var kept []float32
 	width := v.all.scorer.Outputs
 	v.all.Add(b, func(some Batch, x, outputs []float32) {
-		model(some, x, outputs)
+		p(some, x, outputs)
 		for i, n := range some.Naive {
 			if n.HasSeason {
 				seasonal.Rows, seasonal.Naive = append(seasonal.Rows, some.Rows[i]), append(seasonal.Naive, n)
@@ -29,6 +31,9 @@ func (v *ValidationSheet) Add(b Batch, model Predictor) {
 
 // AddMisses is like Sheet.AddMisses.
 func (v *ValidationSheet) AddMisses(n int64) { v.all.AddMisses(n) }
+
+// Evaluation returns the model's sums on all rows.
+func (v *ValidationSheet) Evaluation() model.Evaluation { return v.all.Evaluation(0) }
 
 // Card is like Sheet.Card. Its rows and its weight count the first season too.
 func (v *ValidationSheet) Card() Card {

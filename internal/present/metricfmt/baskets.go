@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -14,6 +15,8 @@ type Baskets struct {
 	All   BasketSlice `json:"all"`
 	New   BasketSlice `json:"new_items,omitzero"`     // items that are new to the customer
 	Short BasketSlice `json:"short_history,omitzero"` // see basket.ShortHistory
+
+	Verdict scorecard.Verdict `json:"verdict,omitempty"`
 }
 
 // BasketSlice holds means over the same baskets.
@@ -34,7 +37,8 @@ func BasketsOf(baskets int64, sums []int64) *Baskets {
 	copy(s[:], sums)
 	return &Baskets{sliceOf(baskets*basket.SumUnit, s[:basket.SumNew]),
 		sliceOf(s[basket.SumNew], s[basket.SumNewServed:basket.SumShort]),
-		sliceOf(s[basket.SumShort], s[basket.SumShortServed:])}
+		sliceOf(s[basket.SumShort], s[basket.SumShortServed:]),
+		scorecard.BasketSumsVerdict(baskets, sums)}
 }
 
 // sliceOf divides the sums for the model, popularity and, if present, buy-again.

@@ -96,6 +96,11 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 	for _, f := range m.LiveBaselines {
 		h.offerBaseline(f.Title, valueOf(f))
 	}
+	// Live baskets have no slices, so they can show only that a recommender fails.
+	if h.Baseline != nil && scorecard.IsBelowBaseline(*h.Value, *h.Baseline, int64(m.LiveRows)) {
+		h.Verdict, h.fix = scorecard.NotBetter, basketsBelowBaselineFix
+		h.reason = reasons.New(reasons.BelowBaseline, h.BaselineName, "live baskets").String()
+	}
 	if c := m.LiveScorecard; c != nil {
 		h = cardResult(c, baselineName(c), rows)
 	}

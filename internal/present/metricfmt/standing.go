@@ -65,7 +65,7 @@ func StandingOfModel(m *choirv1.ModelOverview) Standing {
 		if m.Standing.First {
 			results = append(results, h)
 		} else {
-			h.where += ", for an earlier release"
+			h.where += ", before the first release"
 		}
 		s.details = append(s.details, h.String())
 	}
@@ -97,6 +97,8 @@ func validationStanding(s *choirv1.Standing) Standing {
 		b.Verdict, b.fix = "not_better", basketsAtBaselineFix
 	case why.Is(reasons.AtBaseline):
 		b.Verdict, b.fix = "not_better", baselineFix
+	case why.Is(reasons.TooFewPeriods): // as after concept drift; it passes without a fix
+		b.Verdict = "too_few_rows"
 	case why.Is(reasons.TooFewEvaluated) && s.Public:
 		b.Verdict, b.fix = "too_few_rows", "submit the job again with a larger validation file"
 	case why.Is(reasons.TooFewEvaluated):

@@ -26,7 +26,7 @@ func TestStanding(t *testing.T) {
 			Backtest: &choirv1.Backtest{Metric: "auc", Value: 861_000, Baseline: 500_000, Rows: 812,
 				From: "2026-05-01"}},
 			"AUC 0.861 on 812 later rows from 2026-05-01 (choir try), possibly without personalisation, " +
-				"for an earlier release; baseline 0.500 (the best prediction without a model)\n" +
+				"before the first release; baseline 0.500 (the best prediction without a model)\n" +
 				"AUC 0.929 on pooled validation rows; baseline 0.500 (a constant prediction)",
 			`{"baseline":{"verdict":"better","metric":"auc","model":0.929,"value":0.5,"split":"random"},` +
 				`"backtest":{"metric":"auc","value":0.861,"baseline":0.5,"rows":812,"from":"2026-05-01"},` +

@@ -106,9 +106,6 @@ func CompareRelease(
 	alone := r.selectLocal()
 	r.Release.Chosen, r.Models = alone.names[0], []*Model{r.BestModel}
 	r.conclude(f, alone, r.BestModel.baselineScores(f))
-	if live := s.Live.Headline; live != nil {
-		r.AgainstBaseline = live.Verdict
-	}
 	return r, nil
 }
 

@@ -225,7 +225,8 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 	if err = cmp.Or(err, from.NewestTrainingLabels(known.Add)); err != nil {
 		return r, err
 	}
-	sheet, p := s.NewSheet(known), e.Server.Predictor(m)
+	sheets := []*scorecard.ValidationSheet{s.NewValidationSheet(known), s.NewValidationSheet(known)}
+	p := e.Server.Predictor(m)
 	models := []scorecard.Predictor{scorecard.Shared(p)}
 	if own := e.PersonalModel(m); own != nil {
 		models = append(models, scorecard.CrossValidated(p, own))
@@ -234,18 +235,18 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 	err = from.Validation(func(rows []schemas.Row, has [][]int32) {
 		b, err := from.ScoredBatch(rows, has)
 		failed = cmp.Or(failed, err)
-		sheet.Add(b, models...)
+		for i, one := range models {
+			sheets[i].Add(b, one)
+		}
 	})
 	var values [2]*float64 // without misses, like the local model's
-	for i := range models {
-		if all := task.Values(s.Task, new(sheet.Evaluation(i))); all != nil {
+	var lines [2]*livequality.Headline
+	for i, sheet := range sheets {
+		if all := task.Values(s.Task, new(sheet.Evaluation())); all != nil {
 			values[i] = fromMillionths(all[0])
 		}
-	}
-	sheet.AddMisses(unlisted)
-	var lines [2]*livequality.Headline
-	for i := range models {
-		if c := sheet.Card(i); c.Weight > 0 {
+		sheet.AddMisses(unlisted)
+		if c := sheet.Card(); c.Weight > 0 {
 			lines[i] = livequality.NewHeadline(livequality.SourceValidation, kind, c.Message(kind,
 				scorecard.HasRareClasses(kind, known.Counts()), scorecard.ValidationConfidence))
 		}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
@@ -47,16 +46,23 @@ func (w Result) Headline() *livequality.Headline {
 	case w.Federated == nil:
 		return nil
 	case w.Baskets != nil:
-		b := w.Baskets.All
-		score := livequality.NewScore("ndcg@10", b.Served, b.Baskets, float64(b.Baskets))
-		h := livequality.NewHeadline(livequality.SourceValidation, schemas.ID,
-			scorecard.LiveMessage(schemas.ID, false, []scorecard.Live{score.Beside(b.Popularity)}))
-		h.BuyAgain = b.BuyAgain
-		return h
+		return BasketHeadline(livequality.SourceValidation, w.Baskets)
 	case w.Personal != nil:
 		return w.PersonalLine
 	}
 	return w.SharedLine
+}
+
+// BasketHeadline returns a recommender's result on whole baskets, beside the stronger baseline.
+func BasketHeadline(source string, b *metricfmt.Baskets) *livequality.Headline {
+	f := scorecard.BasketFigures()[0]
+	h := &livequality.Headline{Source: source, Rows: b.All.Baskets, Baskets: true, Metric: f.Key,
+		Title: f.Title, Served: b.All.Served, Baseline: b.All.Popularity, BaselineName: "popularity",
+		Verdict: b.Verdict}
+	if again := b.All.BuyAgain; again != nil && *again > h.Baseline {
+		h.Baseline, h.BaselineName = *again, "buy-again"
+	}
+	return h
 }
 
 func (w Result) isEmpty() bool {
@@ -105,6 +111,7 @@ func (w *savedResult) setNotEvaluated(why string) {
 	w.NotEvaluated = why
 	if why != "" {
 		w.Federated, w.Local, w.Personal, w.TrainingDigest = nil, nil, nil, ""
+		w.SharedLine, w.PersonalLine = nil, nil
 	}
 }
 

@@ -7,8 +7,9 @@ import (
 	"choir.example/node/store"
 )
 
-// minValidationPeriods is the number of validation periods that an evaluation window spans.
-const minValidationPeriods = 5
+// minValidationPeriods is the number of validation periods that an evaluation window spans. Seven
+// have each weekday once, so that a shop that closes at weekends has enough for a verdict.
+const minValidationPeriods = 7
 
 // DatedSchema returns the reader's schema with the periods and the time zone of the table, which
 // has split the rows.

@@ -36,7 +36,7 @@ func TestAShortWindowHasWholeDaysOfBothSplits(t *testing.T) {
 					t.Errorf("%d days: split %s has days %v, want %v", days, part, got, want)
 				}
 			}
-			want(review.Window{}, store.Validation, 20, 25, 30, 35, 40)
+			want(review.Window{}, store.Validation, 10, 15, 20, 25, 30, 35, 40)
 			want(newest(1), store.Validation, 40)
 			want(newest(1), store.Train, lastTrained)
 		}

@@ -58,7 +58,6 @@ func (g *scorer) measureBaskets(
 	copy(p.Baskets.Sums[:], sum.Sums)
 	if m := p.Baskets.metrics(); m != nil {
 		p.Shared = livequality.ScoreOf(g.Task, &sum).WithBaselines(m.All.Popularity, *m.All.BuyAgain)
-		p.Cards.Served = p.Shared.Beside(m.All.Popularity)
 	}
 	return p, from.Err()
 }

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/model"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
 )
@@ -77,15 +78,24 @@ func (g *scorer) updatePrior(
 func (w *Monitor) Record(name string) livequality.Record {
 	h, _ := w.historyOf(name)
 	periods := slices.DeleteFunc(w.recent(h),
-		func(p Period) bool { return p.Cards.Served.Weight == 0 })
+		func(p Period) bool { return p.Cards.Served.Weight == 0 && p.Baskets.Count == 0 })
+	own := h.record(slices.DeleteFunc(slices.Clone(periods),
+		func(p Period) bool { return p.Release != h.Release }))
+	r := h.record(periods)
+	// Good earlier releases must not hide a bad one.
+	if own.Headline != nil && own.Headline.Verdict == scorecard.NotBetter &&
+		r.Headline.Verdict != scorecard.NotBetter {
+		r = own
+	}
+	r.Current = own.Headline != nil
+	return r
+}
+
+func (h history) record(periods []Period) livequality.Record {
 	var sum Period
-	var current livequality.Score
 	var days []scorecard.Live
 	for i, p := range periods {
 		sum = sum.plus(p)
-		if p.Release == h.Release {
-			current = current.Plus(p.Shared)
-		}
 		if i == 0 || !p.Day.Equal(periods[i-1].Day) {
 			days = append(days, scorecard.Live{})
 		}
@@ -94,13 +104,13 @@ func (w *Monitor) Record(name string) livequality.Record {
 	if !sum.Shared.Sufficient() {
 		return livequality.Record{}
 	}
+	if m := sum.Baskets.metrics(); m != nil {
+		return livequality.Record{Headline: acceptance.BasketHeadline(livequality.SourceLive, m)}
+	}
 	kind, c := livequality.KindOf(h.Metric), sum.Cards
 	line := livequality.NewHeadline(livequality.SourceLive, kind,
 		scorecard.LiveMessage(kind, c.RareClasses, days))
 	line.Rows = c.Served.Rows
-	if m := sum.Baskets.metrics(); m != nil {
-		line.BuyAgain = m.All.BuyAgain
-	}
 	return livequality.Record{Headline: line, Served: c.Served.Card, Shared: c.Shared,
-		OverLocal: c.OverLocal, Current: current.Sufficient()}
+		OverLocal: c.OverLocal}
 }

@@ -26,7 +26,10 @@ func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, e
 	if schemas.LabelDelay(own) < schemas.LabelDelay(offered) {
 		next.LabelDelay = offered.LabelDelay
 	}
-	next.SplitBy = cmp.Or(own.SplitBy, offered.SplitBy)
+	next.SplitBy = own.SplitBy
+	if schemas.GroupIndex(next) < 0 { // with groups, the key would stop the table's private jobs
+		next.SplitBy = cmp.Or(own.SplitBy, offered.SplitBy)
+	}
 	next.History = cmp.Or(own.History, offered.History)
 	for _, c := range offered.Columns {
 		if c.Entity && job.History != nil && !next.Columns[schemas.ColumnIndex(next, c.Name)].Entity {

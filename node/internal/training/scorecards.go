@@ -22,6 +22,8 @@ const maxOffsetRows, maxOffsetValues = 4096, 1 << 19
 
 // scorecards compares the reviewed models of an evaluation round with the node's own baselines.
 type scorecards struct {
+	personalises bool // by the job and the owner
+
 	known  *scorecard.Known
 	sample []schemas.Row
 	sheets []scoreSheet // one for each model
@@ -49,7 +51,7 @@ func (c *scorecards) readTraining(rows *examples.Reader, s *ParsedJob) error {
 		for _, row := range batch {
 			// A fixed stride could select a single series or weekday. The golden ratio has no period.
 			_, at = math.Modf(at + math.Phi)
-			if at < share && s.spec.Personalise {
+			if at < share && c.personalises {
 				c.sample = append(c.sample, slices.Clone(row))
 			}
 		}
@@ -58,7 +60,7 @@ func (c *scorecards) readTraining(rows *examples.Reader, s *ParsedJob) error {
 }
 
 // observe starts the sheet of the shared model m. It scores the outputs that `loss` computes for
-// the evaluation, so the model does not run on those rows again. The offset follows the job alone:
+// the evaluation, so the model does not run on those rows again. The offset follows settings alone:
 // whether the node serves a personal model depends on its rows.
 func (c *scorecards) observe(
 	rows *examples.Reader, s *ParsedJob, m *model.Model, loss *review.Loss,
@@ -69,7 +71,7 @@ func (c *scorecards) observe(
 	var scorer scorecard.Scorer
 	scorer.Task, scorer.Stats, scorer.Outputs = loss.Form()
 	sheet := scoreSheet{scorer.NewValidationSheet(c.known),
-		s.spec.Personalise && personal.SupportsModel(m)}
+		c.personalises && personal.SupportsModel(m)}
 	var pending []float32
 	scored := func(_ scorecard.Batch, _, out []float32) { pending = pending[copy(out, pending):] }
 	if sheet.offsetRemoved {

@@ -2,7 +2,6 @@ package training
 
 import (
 	"math"
-	"slices"
 	"strings"
 	"testing"
 
@@ -53,7 +52,7 @@ func TestScorecardsByHand(t *testing.T) {
 			card := all[len(all)-(2-i)*baseline.CardLen(s):]
 			c := baseline.Metrics{Groups: 17}.WithCard(s, card, nil, 17, 1).Scorecard
 			if math.Abs(float64(c.Model)/1e6-rmse) > .03 || math.Abs(float64(c.Baseline)/1e6-3) > .01 ||
-				c.OffsetRemoved != round.Job.Personalise || card[4] != weight {
+				c.OffsetRemoved != (round.Job.Personalise && b.Personalise == nil) || card[4] != weight {
 				t.Errorf("%+v with weight %d, want %v with %d", c, card[4], rmse, weight)
 			}
 		}
@@ -61,11 +60,10 @@ func TestScorecardsByHand(t *testing.T) {
 	}
 	want(17, 27, 17)
 	round.Job.Personalise = true
-	sent := want(17, 3, 3)
+	want(17, 3, 3)
 	b.Personalise = new(false)
-	if !slices.Equal(sent, want(17, 3, 3)) {
-		t.Error("the card shows whether the node has a personal model")
-	}
+	want(17, 27, 17) // this node serves its offset
+	b.Personalise = nil
 	storetest.Import(t, table, store.Train, "x,y\n1,20\n")
 	underMasks(round).Grouping = 1
 	want(10_240, 3, 3)

@@ -246,6 +246,7 @@ func (w *Trainer) evaluate(
 			n, fedavg.MaxParts)
 	}
 	u, r := &fedavg.Update{}, &reviewer{scores: t.Scorecards}
+	r.cards.personalises = *cmp.Or(w.Personalise, &t.Job.Personalise)
 	if len(t.Reviewed) > 0 {
 		r.comparer.layout = s.Distances(len(t.Candidates))
 	}

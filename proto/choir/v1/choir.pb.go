@@ -19747,6 +19747,8 @@ type LiveCard struct {
 	First         []float32              `protobuf:"fixed32,2,rep,packed,name=first,proto3" json:"first,omitempty"`
 	Second        []float32              `protobuf:"fixed32,3,rep,packed,name=second,proto3" json:"second,omitempty"`
 	OffsetRemoved bool                   `protobuf:"varint,4,opt,name=offset_removed,json=offsetRemoved,proto3" json:"offset_removed,omitempty"` // see Scorecard
+	// In a table with splitBy, the number of periods that the rows cover if it is 1 or 2; otherwise 0.
+	FewPeriods    uint32 `protobuf:"varint,5,opt,name=few_periods,json=fewPeriods,proto3" json:"few_periods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19807,6 +19809,13 @@ func (x *LiveCard) GetOffsetRemoved() bool {
 		return x.OffsetRemoved
 	}
 	return false
+}
+
+func (x *LiveCard) GetFewPeriods() uint32 {
+	if x != nil {
+		return x.FewPeriods
+	}
+	return 0
 }
 
 // DriftedColumn reports data drift in a column: its newest values (at least 50) differ from those
@@ -22141,12 +22150,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"popularity\x12\x1b\n" +
 	"\tbuy_again\x18\n" +
 	" \x03(\x02R\bbuyAgain\x12(\n" +
-	"\x05cards\x18\v \x03(\v2\x12.choir.v1.LiveCardR\x05cards\"q\n" +
+	"\x05cards\x18\v \x03(\v2\x12.choir.v1.LiveCardR\x05cards\"\x92\x01\n" +
 	"\bLiveCard\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x14\n" +
 	"\x05first\x18\x02 \x03(\x02R\x05first\x12\x16\n" +
 	"\x06second\x18\x03 \x03(\x02R\x06second\x12%\n" +
-	"\x0eoffset_removed\x18\x04 \x01(\bR\roffsetRemoved\"\x81\x01\n" +
+	"\x0eoffset_removed\x18\x04 \x01(\bR\roffsetRemoved\x12\x1f\n" +
+	"\vfew_periods\x18\x05 \x01(\rR\n" +
+	"fewPeriods\"\x81\x01\n" +
 	"\rDriftedColumn\x12\x16\n" +
 	"\x06column\x18\x01 \x01(\tR\x06column\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\bR\brequests\x12\x10\n" +

@@ -5,16 +5,20 @@ import (
 	"fmt"
 	"io"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 )
 
 // negotiateSplitBy removes splitBy from the job's schema if nodes or coordinators cannot parse it.
-// Drafts add the key without being asked, so it must not exclude older nodes.
+// Drafts add the key without being asked, so it must not exclude older nodes. Devices ignore it.
 func (s *Submission) negotiateSplitBy(ctx context.Context, to Federation, stderr io.Writer) error {
 	if s.schema == nil || s.schema.SplitBy == "" {
 		return nil
 	}
 	why, err := s.unsupportedJobReason(ctx, to, protocol.PeriodSplits, "splitBy")
+	if jobspec.Declare(s.Spec).Devices {
+		why = "devices split their rows at random"
+	}
 	if why == "" || err != nil {
 		return err
 	}

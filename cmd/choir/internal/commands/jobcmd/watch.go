@@ -75,7 +75,10 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			terms.addTo(ctx, s)
 		}
 		track.reportStatus(s)
-		v = liveJobView(ctx, f, s)
+		v = newJobView(s)
+		if v.State != state.JobRunning { // an overview is too expensive for every round
+			v = liveJobView(ctx, f, s)
+		}
 		if c.JSON() {
 			return cli.PrintJSON(t.Out, v)
 		}
