@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/json"
 	"fmt"
 
 	"choir.example/internal/eval/review"
@@ -56,7 +57,10 @@ func (s *State) RunsByPlan(j *Job) bool {
 func (s *State) PastOf(j *Job) review.Past {
 	spec := j.MustSpec()
 	served, _ := s.Baseline(spec)
+	var schema struct{ SplitBy string }
+	_ = json.Unmarshal(spec.Schema, &schema) // a job without a schema has no periods
 	return review.Past{Memory: j.Runs.Memory, Plan: j.Plan, Train: served.Train,
+		ByPeriod: schema.SplitBy != "",
 		Restarts: spec.MinGainPpm > 0 && !s.keepsWeights(j, spec),
 		Grows:    !j.Declared().Family.Has(capability.Gradients)}
 }

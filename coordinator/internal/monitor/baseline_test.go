@@ -40,6 +40,7 @@ func TestLiveRowsDecideTheBaselineAlert(t *testing.T) {
 		w, got := newWorld(), ""
 		w.validated(580_000, 300)
 		m := w.assess().Overview.Models[0]
+		m.LiveRelease = m.Release
 		m.LiveScorecard = &choirv1.Scorecard{Metric: "auc", Verdict: verdict}
 		a := &assessor{Facts: w.Facts}
 		a.checkBaseline(&modelView{ModelOverview: m})

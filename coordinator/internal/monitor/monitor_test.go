@@ -115,7 +115,11 @@ func degradation(nodes ...Node) {
 }
 
 // validated sets the served release's AUC in millionths, and the number of groups among its rows.
+// Live rows have measured only its predecessor.
 func (w *world) validated(auc, groups int64) {
+	for _, n := range w.Nodes {
+		n.Condition.Models[0].Release = 1
+	}
 	e := &w.State.Releases["buy"][1].Variants[0].Evaluation
 	e.Nodes, e.Values = 6, []int64{auc, 0, 0, 690_000}
 	e.Baseline = baseline.Metrics{Metric: 500_000, Loss: 690_000, Groups: groups,

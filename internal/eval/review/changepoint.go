@@ -26,7 +26,7 @@ const (
 // lossChangePoint finds the most recent sudden change in a model's loss. The argument holds the
 // loss for each age band (a group of rows of similar age), newest first. The result is the index of
 // the oldest band that is newer than the change. If there is no change, it is the index of the
-// oldest band of all.
+// oldest band of all. `inflation` multiplies the variances of the mean losses.
 //
 // The method is binary segmentation: split the rows at the clearest change, and then search the
 // newer part again (Scott and Knott, "A cluster analysis method for grouping means in the analysis
@@ -34,10 +34,10 @@ const (
 //
 // A drop in loss is also treated as a change. For example, if product returns become rarer, an old
 // model's loss falls even though it overestimates their probability.
-func lossChangePoint(ages []eval.Moments) (band int) {
+func lossChangePoint(ages []eval.Moments, inflation float64) (band int) {
 	band = Bands - 1
 	for {
-		at, ok := bestSplit(ages)
+		at, ok := bestSplit(ages, inflation)
 		if !ok {
 			return band
 		}
@@ -48,7 +48,7 @@ func lossChangePoint(ages []eval.Moments) (band int) {
 // bestSplit finds the row age at which the mean loss changes most clearly. `ages` holds the loss of
 // each age band, newest first. The result is the index of the oldest band that is newer than the
 // change. ok is false if there is no significant change.
-func bestSplit(ages []eval.Moments) (band int, ok bool) {
+func bestSplit(ages []eval.Moments, inflation float64) (band int, ok bool) {
 	var all, newer eval.Moments
 	for _, m := range ages {
 		all = all.Plus(m)
@@ -57,7 +57,7 @@ func bestSplit(ages []eval.Moments) (band int, ok bool) {
 	for i, m := range ages {
 		newer = newer.Plus(m)
 		older := all.Minus(newer)
-		if !isSignificantStep(newer, older, all) {
+		if !isSignificantStep(newer, older, all, inflation) {
 			continue
 		}
 		step := newer.Mean() - older.Mean()
@@ -72,8 +72,8 @@ func bestSplit(ages []eval.Moments) (band int, ok bool) {
 }
 
 // isSignificantStep reports whether the mean losses of the newer and the older rows differ
-// significantly. The last argument holds the moments of both sets of rows together.
-func isSignificantStep(newer, older, all eval.Moments) bool {
+// significantly. `all` holds the moments of both sets of rows together.
+func isSignificantStep(newer, older, all eval.Moments, inflation float64) bool {
 	rows, zScore := int64(minSegmentRows), minStepZScore
 	if newer.Mean() >= grossFactor*older.Mean() {
 		rows, zScore = grossSegmentRows, grossZScore
@@ -85,7 +85,7 @@ func isSignificantStep(newer, older, all eval.Moments) bool {
 	// sample often underestimates their mean and variance. The estimate therefore uses the variance
 	// of all rows if that is larger than the sample's own.
 	variance := func(m eval.Moments) float64 {
-		return max(m.Variance(), all.Variance()) / float64(m.Count)
+		return inflation * max(m.Variance(), all.Variance()) / float64(m.Count)
 	}
 	step := math.Abs(newer.Mean() - older.Mean())
 	return step >= minRelativeStep*all.Mean() &&

@@ -15,7 +15,7 @@ import (
 // days to collect enough rows for a rise in the loss to be significant. By then, retraining has
 // lowered the loss again. Comparing two models is more sensitive, because the difference between
 // their losses on the same row is much less noisy than either loss.
-func gainChangePoint(served, winner Model, last int) (band int, ok bool) {
+func gainChangePoint(served, winner Model, last int, inflation float64) (band int, ok bool) {
 	bands := min(last+1, len(served.Ages), len(winner.Ages))
 	var all, newer lossPair
 	for i := range bands {
@@ -33,7 +33,7 @@ func gainChangePoint(served, winner Model, last int) (band int, ok bool) {
 			min(step, newer.gain()) < minRelativeStep*all.served.Mean() {
 			continue
 		}
-		zScore := step / math.Sqrt(newer.variance(winner.Gain)+older.variance(winner.Gain))
+		zScore := step / math.Sqrt(inflation*(newer.variance(winner.Gain)+older.variance(winner.Gain)))
 		if zScore > bestZScore {
 			bestZScore, band, ok = zScore, i, true
 		}

@@ -19,6 +19,8 @@ type Past struct {
 	// Grows is true if further training can only add to the model and never changes its existing
 	// parts, as with tree ensembles.
 	Grows bool
+	// ByPeriod is true if the job's schema has splitBy.
+	ByPeriod bool
 }
 
 const (
@@ -176,19 +178,26 @@ func (p Past) bandAfterChange(band int) int {
 // examined first. It was trained on the fewest recent rows, so it shows a change most clearly.
 func (p Past) lastChangePoint() int {
 	models, band := p.Review.Models, Bands-1
+	// All nodes validate on the same days, and may share their weather and holidays. More nodes then
+	// do not make an unusual week significant. The factor 2 allows for a variance that comes from few,
+	// skewed daily losses without their largest change.
+	inflation := 1.0
+	if p.ByPeriod {
+		inflation = 2 * float64(max(p.Review.Nodes, 1))
+	}
 	if p.Served && (!p.Plan.Trial || !p.Released) {
-		band = lossChangePoint(models[len(models)-1].Ages)
+		band = lossChangePoint(models[len(models)-1].Ages, inflation)
 	}
 	if p.Winner < 0 || p.Winner >= len(models) {
 		return band
 	}
 	if band == Bands-1 {
-		band = lossChangePoint(models[p.Winner].Ages)
+		band = lossChangePoint(models[p.Winner].Ages, inflation)
 	}
 	if !p.Served || p.Plan.Trial || p.shrinksWindow(band) {
 		return band
 	}
-	at, ok := gainChangePoint(models[len(models)-1], models[p.Winner], band)
+	at, ok := gainChangePoint(models[len(models)-1], models[p.Winner], band, inflation)
 	if ok && p.shrinksWindow(at) {
 		return at
 	}

@@ -71,9 +71,10 @@ func LiveMessage(kind schemas.Kind, rareClasses bool, days []Live) *choirv1.Scor
 		fails = !rest.large && !rest.significant
 	}
 	switch {
-	case e.significant:
+	// A node's own card has variances, so its confidence interval must agree.
+	case e.significant && all.Folds >= MinLivePeriods && m.Verdict != string(NotBetter):
 		m.Verdict = string(Better)
-	case fails:
+	case fails && (!e.significant || m.Verdict == string(NotBetter)):
 		m.Verdict = string(NotBetter)
 	default:
 		m.Verdict = string(TooFewRows)

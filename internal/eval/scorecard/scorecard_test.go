@@ -78,7 +78,8 @@ func TestCardsAgreeWithScoresOfRows(t *testing.T) {
 			sheet.Add(test.slice(0, 100), p)
 			sheet.Add(test.slice(100, rows), p)
 			card = card.Plus(sheet.Card(0))
-			served, baselines = append(served, s.Score(test, p)), append(baselines, s.ScoreBaselines(test, known))
+			served = append(served, s.Score(test, p))
+			baselines = append(baselines, s.ScoreBaselines(test, known))
 			for i, row := range test.Rows {
 				origins.Rows = append(origins.Rows, Origin{Row: row, Group: int32(1000*node + i/8)})
 			}
@@ -102,7 +103,8 @@ func TestTheOffsetIsRemovedButDriftIsNot(t *testing.T) {
 	}
 	train := shop(30)
 	s, known := trainedOn(t, numberLabel, train)
-	shared, offset := predicting(func(x float64) []float32 { return s.OutputsFor(20 + 20*x) }), s.NewOffset()
+	shared := predicting(func(x float64) []float32 { return s.OutputsFor(20 + 20*x) })
+	offset := s.NewOffset()
 	offset.Add(train.Rows, shared)
 	for mean, want := range map[float64]float64{30: 1, 33: math.Sqrt(10)} {
 		sheet := s.NewSheet(known)
@@ -127,7 +129,8 @@ func TestTheOffsetOfClassesIsTheirFrequency(t *testing.T) {
 		t.Error(loss)
 	}
 	sheet.AddMisses(900)
-	if got := sheet.Card(0).Summary(s.kind(), 0, .95); math.Abs(got.Model-.375) > .02 || got.Gain.Value != 0 {
+	got := sheet.Card(0).Summary(s.kind(), 0, .95)
+	if math.Abs(got.Model-.375) > .02 || got.Gain.Value != 0 {
 		t.Errorf("half of the labels are unlisted: %+v", got)
 	}
 }

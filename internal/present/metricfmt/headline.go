@@ -105,6 +105,9 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 		h = cardResult(c, baselineName(c), rows)
 	}
 	h.Source, h.where = source, where
+	if h.Baseline == nil { // older nodes do not remove their mean error
+		h.where += ", without personalisation"
+	}
 	if m.LiveRelease > 0 && m.LiveRelease < m.Release {
 		h.EarlierRelease = m.LiveRelease
 		h.where += fmt.Sprintf(", for release %d", m.LiveRelease)

@@ -84,7 +84,9 @@ func TestHeadlineText(t *testing.T) {
 		"; average precision 0.400, baseline 0.100": func(m *overview) {
 			m.LiveScorecard.AveragePrecision, m.LiveScorecard.BaselinePrecision = 4e5, 1e5
 		},
-		"8.000 live on 3 nodes; baseline unknown": func(m *overview) { m.LiveScorecard = nil },
+		"8.000 live on 3 nodes, without personalisation; baseline unknown": func(m *overview) {
+			m.LiveScorecard = nil
+		},
 		"8.000 live on 3 nodes; baseline 0.300 (buy-again)": func(m *overview) {
 			m.LiveScorecard, m.LiveBaselines = nil, []*choirv1.Figure{
 				{Title: "popularity", Millionths: 1e5}, {Title: "buy-again", Millionths: 3e5}}

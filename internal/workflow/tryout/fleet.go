@@ -41,7 +41,7 @@ type node struct {
 	// trainVal holds the node's training and validation rows, and testRecords holds its test rows.
 	trainVal, testRecords []*record
 	naive                 []history.Naive // for the test rows of time series
-	unlisted              int64           // number of further test rows, whose label the schema does not list
+	unlisted              int64           // further test rows, with unlisted labels
 	// known, if not nil, replaces the training and validation rows as the source of the baselines.
 	known *scorecard.Known
 }

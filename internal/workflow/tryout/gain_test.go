@@ -32,7 +32,9 @@ func scored(t *testing.T, c Config) (*fleet, scorer) {
 }
 
 // sheetsOf evaluates a prediction function on each node.
-func sheetsOf(f *fleet, s scorer, predict func(node int, row schemas.Row) float64) (all []scorecard.Scores) {
+func sheetsOf(
+	f *fleet, s scorer, predict func(node int, row schemas.Row) float64,
+) (all []scorecard.Scores) {
 	for i := range f.evaluated {
 		n := &f.evaluated[i]
 		all = append(all, s.test(n, func(b scorecard.Batch, _, out []float32) {

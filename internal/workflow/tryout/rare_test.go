@@ -22,7 +22,8 @@ func TestAModelThatFindsRareClassesBeatsTheBaseline(t *testing.T) {
 		}
 		return "paid"
 	}))
-	if r.Metric != scorecard.CrossEntropy || !r.GainOverBaseline.ClearlyAbove() || r.Outcome == baselineWins ||
+	if r.Metric != scorecard.CrossEntropy || !r.GainOverBaseline.ClearlyAbove() ||
+		r.Outcome == baselineWins ||
 		r.Leak != nil || !strings.HasPrefix(r.ImportanceNote(), "amount ") ||
 		!strings.Contains(r.RareClassNote(), "Accuracy is 0.") {
 		t.Error(r.Verdict(), r.Leak, r.ImportanceNote(), r.RareClassNote())

@@ -168,7 +168,8 @@ func (r *Result) scoreServed(
 		predictors:   []scorecard.Predictor{served},
 		servedScores: []scorecard.Scores{by.test(n, served)},
 		sharedScores: []scorecard.Scores{by.test(n, scorecard.Shared(p))}}
-	b.Federated, b.Shared = scorecard.Combine(r.task, b.servedScores...), scorecard.Combine(r.task, b.sharedScores...)
+	b.Federated = scorecard.Combine(r.task, b.servedScores...)
+	b.Shared = scorecard.Combine(r.task, b.sharedScores...)
 	r.BestModel = b
 	return nil
 }
@@ -211,6 +212,7 @@ func (r *Result) addLocal(ctx context.Context, c Config, f *fleet, one candidate
 		return model.ErrDiverged
 	}
 	r.Models = append(r.Models, &Model{Name: one.name, local: t.local})
-	r.Release.Local = append(r.Release.Local, LocalModel{one.name, scorecard.Combine(r.task, t.local[0].test)})
+	r.Release.Local = append(r.Release.Local,
+		LocalModel{one.name, scorecard.Combine(r.task, t.local[0].test)})
 	return nil
 }

@@ -37,7 +37,8 @@ func (r *Result) compare(f *fleet) {
 func (r *Result) conclude(f *fleet, alone localModels, trivial []scorecard.Scores) {
 	best, nodes := r.BestModel, f.evaluated
 	r.Metric = r.task.Figures()[0].Key
-	r.Baseline, r.BestLocal = scorecard.Combine(r.task, trivial...), scorecard.Combine(r.task, alone.perNode...)
+	r.Baseline = scorecard.Combine(r.task, trivial...)
+	r.BestLocal = scorecard.Combine(r.task, alone.perNode...)
 	beatsTrivial := func(perNode []scorecard.Scores) bool {
 		return best.gain(nodes, perNode, trivial).ClearlyAbove()
 	}
@@ -120,6 +121,9 @@ func (r *Result) Headline() string {
 		}
 		return "There are too few test rows to compare the models"
 	case baselineWins:
+		if r.Slices != nil && r.AgainstBaseline == scorecard.Better {
+			return "The model beats popularity, but is not significantly better than the strongest baseline"
+		}
 		ahead := func(m *Model) bool { return m.Federated.Advantage(r.Baseline) > 0 }
 		if r.Slices != nil || slices.ContainsFunc(r.Models, ahead) ||
 			r.BestLocal.Advantage(r.Baseline) > 0 {
@@ -192,6 +196,9 @@ func (r *Result) Reason() string {
 		reason += " The federated and local models score the same on every test row."
 	case r.Outcome == inconclusive:
 		reason += " " + more + " would narrow the interval."
+	}
+	if r.AgainstBaseline == scorecard.NotBetter {
+		reason += " The federated model is not clearly better than the baseline."
 	}
 	return reason
 }

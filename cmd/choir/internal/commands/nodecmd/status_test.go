@@ -31,7 +31,7 @@ func TestStatusListsTheLastUpdates(t *testing.T) {
 func TestStatusSaysThatReleasesAreNotCompared(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	printLocalEvaluations(&cli.Terminal{Out: &out},
+	new(statusCommand).printLocalEvaluations(&cli.Terminal{Out: &out},
 		[]node.LocalEvaluation{{Model: "toy", Unjudged: "no rows"}})
 	const want = "installs releases of toy without first comparing their quality: no rows\n"
 	if got := out.String(); got != want {
