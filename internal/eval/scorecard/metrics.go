@@ -12,8 +12,8 @@ import (
 
 // Metrics holds the metrics for a label's task, as a job would report them.
 type Metrics struct {
-	Figures []task.Figure
-	Values  []int64 // metric values in millionths; nil if there are no examples
+	Figures []task.Figure `json:"-"` // see MarshalJSON
+	Values  []int64       `json:"-"` // metric values in millionths; nil if there are no examples
 }
 
 // Combine returns the combined metrics of several nodes. Ranking metrics (AUC and average
