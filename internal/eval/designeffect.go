@@ -81,5 +81,11 @@ func CompareByPeriod(reference, candidate []float32, periods []int) Comparison {
 	c.periods = int64(len(gain))
 	c.Gain.Squares += (gain.DesignEffect() - 1) * c.Gain.deviance()
 	c.relativeGain.Squares += (relative.DesignEffect() - 1) * c.relativeGain.deviance()
+	if c.periods > 0 && c.periods < MinPeriods {
+		// So few periods cannot show their variance. On an unusual day, a model that happens to err in
+		// that day's direction removes much of the loss, so assume a standard error of half of it.
+		loss, _ := c.MeanLosses()
+		c.Gain.Squares += math.Pow(float64(c.Rows())*loss/2, 2)
+	}
 	return c
 }

@@ -2,6 +2,7 @@ package eval
 
 import (
 	"math"
+	"slices"
 	"testing"
 )
 
@@ -38,5 +39,15 @@ func TestExcessVarianceIgnoresALastingChange(t *testing.T) {
 	// Steps of 1 between means of ten rows imply a variance of 5, and the rows have 0.25.
 	if a, b := noisy.ExcessVariance(), changed.ExcessVariance(); math.Abs(a-4.75) > 1e-9 || b != 0 {
 		t.Errorf("excess variances %v and %v", a, b)
+	}
+}
+
+func TestOneDayShowsOnlyALargeGain(t *testing.T) {
+	for loss, want := range map[float32]bool{.6: false, .2: true} {
+		c := CompareByPeriod(slices.Repeat([]float32{1}, 50), slices.Repeat([]float32{loss}, 50),
+			make([]int, 50))
+		if got := c.Gain.MeanAboveZero(1.5); got != want {
+			t.Errorf("a loss of %v instead of 1 is significant: %v", loss, got)
+		}
 	}
 }

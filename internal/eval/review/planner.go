@@ -178,12 +178,11 @@ func (p Past) bandAfterChange(band int) int {
 // examined first. It was trained on the fewest recent rows, so it shows a change most clearly.
 func (p Past) lastChangePoint() int {
 	models, band := p.Review.Models, Bands-1
-	// All nodes validate on the same days, and may share their weather and holidays. More nodes then
-	// do not make an unusual week significant. The factor 2 allows for a variance that comes from few,
-	// skewed daily losses without their largest change.
+	// All nodes validate on the same days, and may share their weather and holidays. Assume that
+	// their losses have a correlation of one half.
 	inflation := 1.0
 	if p.ByPeriod {
-		inflation = 2 * float64(max(p.Review.Nodes, 1))
+		inflation = float64(1+max(p.Review.Nodes, 1)) / 2
 	}
 	if p.Served && (!p.Plan.Trial || !p.Released) {
 		band = lossChangePoint(models[len(models)-1].Ages, inflation)

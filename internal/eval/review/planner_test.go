@@ -267,3 +267,19 @@ func TestRunsAfterAChangeAreEvaluatedWellWithinTheirWindow(t *testing.T) {
 		t.Errorf("the next run is %+v", plan)
 	}
 }
+
+// The newest band's loss is 5 standard errors higher if the nine nodes are independent.
+func TestNodesThatShareTheirDaysNeedALargerChange(t *testing.T) {
+	band := func(rows, mean float64) eval.Moments {
+		return eval.Moments{Count: int64(rows), Sum: int64(rows * mean * eval.Grid),
+			Squares: int64(rows * (1 + mean*mean) * eval.Grid)}
+	}
+	for byPeriod, want := range map[bool]int{false: 0, true: Bands - 1} {
+		p := Past{ByPeriod: byPeriod}
+		p.Review = &Review{Nodes: 9,
+			Models: []Model{{Ages: []eval.Moments{band(100, 1.5), band(9000, 1)}}}}
+		if got := p.lastChangePoint(); got != want {
+			t.Errorf("by period %v: band %d, want %d", byPeriod, got, want)
+		}
+	}
+}

@@ -77,7 +77,7 @@ func (w *Trainer) review(
 	}
 	var ages [review.Bands]eval.Sample
 	var losses, kept []float32
-	dated, byPeriod, oldestBand := w.rows.DatedSchema(), eval.ByPeriod{}, map[int]int{}
+	dated, byPeriod := w.rows.DatedSchema(), eval.ByPeriod{}
 	periods, clusters := schemas.PeriodsOf(dated), schemas.NewClusterCounter(dated)
 	r.periods = nil
 	err = w.rows.ByAge(func(band int, inEvalWindow bool, c examples.Chunk) error {
@@ -90,7 +90,6 @@ func (w *Trainer) review(
 			ages[band].Add(float64(l))
 			if period, ok := periods.Of(c.Rows[i]); ok {
 				byPeriod.Add(period, float64(l))
-				oldestBand[period] = max(oldestBand[period], band)
 			}
 			if inEvalWindow && periods.Exist() {
 				r.periods = append(r.periods, clusters.Add(c.Rows[i]))
@@ -104,7 +103,10 @@ func (w *Trainer) review(
 	if err != nil {
 		return e, err
 	}
-	review.CountPeriods(&ages, byPeriod, oldestBand)
+	excess := byPeriod.ExcessVariance()
+	for band := range ages {
+		ages[band].Squares += excess * float64(ages[band].Count)
+	}
 	r.add(t, ages, kept, loss.MinEffect())
 	err = w.addMisses(t, s, &e)
 	return updatecodec.EvaluationForProtocol(t.Protocol, s.Task, e), err

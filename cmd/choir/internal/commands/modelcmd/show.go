@@ -111,7 +111,7 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 		fmt.Fprintf(t.Out, "%s: %s\n", r.Variants[0].Name, others)
 	}
 	if r.Basis != "" {
-		_, err = fmt.Fprintln(t.Out, "the metrics above are pooled, and were", r.Basis)
+		_, err = fmt.Fprintf(t.Out, "the metrics above are pooled over nodes\n%s\n", r.Basis)
 	}
 	return err
 }
