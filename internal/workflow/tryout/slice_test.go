@@ -33,7 +33,7 @@ func TestBasketVerdicts(t *testing.T) {
 		{20, .2, .2, .1, .1, mixed, "but is worse than buy-again for whole baskets."},
 		{20, .3, .2, .3, .2, inconclusive, "beats the baseline for items new to the customer, but"},
 		{20, .3, .2, .3, .3, federationWorse, "worse than local training for items new"},
-		{20, .3, .1, .2, .05, baselineWins, "No model is significantly better"},
+		{20, .3, .1, .2, .05, baselineWins, "not significantly better than the strongest baseline"},
 		{4, .4, .2, .3, .1, tooFewRows, "at least 5 customers"},
 		{0, 0, 0, 0, 0, tooFewRows, "at least 5 customers"},
 	} {
