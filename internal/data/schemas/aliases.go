@@ -7,18 +7,18 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// WithoutGrowth returns a copy of s without Grow, FoldWidth, TestSplit, NoCustomers, Shareable and
-// aliases. These settings apply only to tables and imports, and older versions of choir cannot
-// parse them. If s uses none of them, the result is s itself.
+// WithoutGrowth returns a copy of s without Grow, FoldWidth, TestSplit, NoCustomers,
+// LogPredictions, Shareable and aliases. These settings apply only to tables, and older versions of
+// choir cannot parse them. If s uses none of them, the result is s itself.
 func WithoutGrowth(s *Schema) *Schema {
 	tableOnly := func(c Column) bool { return c.Aliases != nil || c.Shareable }
-	if !s.Grow && !s.FoldWidth && !s.TestSplit && !s.NoCustomers &&
+	if !s.Grow && !s.FoldWidth && !s.TestSplit && !s.NoCustomers && !s.LogPredictions &&
 		!slices.ContainsFunc(s.Columns, tableOnly) {
 		return s
 	}
 	out := *s
 	out.Grow, out.FoldWidth, out.TestSplit, out.NoCustomers = false, false, false, false
-	out.Columns = slices.Clone(s.Columns)
+	out.LogPredictions, out.Columns = false, slices.Clone(s.Columns)
 	for i := range out.Columns {
 		out.Columns[i].Aliases, out.Columns[i].Shareable = nil, false
 	}

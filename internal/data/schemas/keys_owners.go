@@ -121,6 +121,12 @@ func (s *Schema) Keyed() bool {
 	return false
 }
 
+// CanLogPredictions reports whether LogPredictions would have an effect. Recommenders have no log.
+func CanLogPredictions(s *Schema) bool { return s.Keyed() && s.LabelColumn().Kind != ID }
+
+// LogsPredictions reports whether a table has a prediction log. s may be nil.
+func LogsPredictions(s *Schema) bool { return s != nil && s.LogPredictions && CanLogPredictions(s) }
+
 // WithoutKeys returns the form of the schema that jobs and models use. It differs from s as
 // follows:
 //

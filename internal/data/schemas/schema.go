@@ -191,6 +191,9 @@ type Schema struct {
 	// NoCustomers is the owner's declaration that no row describes a customer, as in daily totals.
 	// Erasures skip the table. It is not part of a job's schema.
 	NoCustomers bool `json:"noCustomers,omitempty"`
+	// LogPredictions makes a node keep its first prediction for each key, and score it against the
+	// outcome. It requires a key, and is not part of a job's schema.
+	LogPredictions bool `json:"logPredictions,omitempty"`
 	// History adds inputs that a node computes from its earlier rows. It may be nil.
 	History *History `json:"history,omitempty"`
 
@@ -273,6 +276,10 @@ func (s *Schema) Validate() error {
 	}
 	if err := s.checkSplitBy(); err != nil {
 		return setting.At("splitBy", fmt.Errorf("schema %s: %w", s.Name, err))
+	}
+	if s.LogPredictions && !s.Keyed() {
+		return fmt.Errorf("schema %s: logPredictions requires a key; set key: true on the columns that "+
+			"identify a row, or remove logPredictions", s.Name)
 	}
 	if err := s.checkNoCustomers(); err != nil {
 		return setting.At("noCustomers", fmt.Errorf("schema %s: %w", s.Name, err))

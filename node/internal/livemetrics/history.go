@@ -116,6 +116,9 @@ func (h history) all() []Period {
 	return h.Periods
 }
 
+// settled returns the periods that may raise a quality alert.
+func (h history) settled() []Period { return h.all() }
+
 // drop removes the results of every day for which `drops` returns true.
 func (h *history) drop(drops func(day time.Time) bool) {
 	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p Period) bool { return drops(p.Day) })

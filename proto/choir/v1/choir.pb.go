@@ -19626,7 +19626,14 @@ type ModelCondition struct {
 	Popularity []float32 `protobuf:"fixed32,9,rep,packed,name=popularity,proto3" json:"popularity,omitempty"`
 	BuyAgain   []float32 `protobuf:"fixed32,10,rep,packed,name=buy_again,json=buyAgain,proto3" json:"buy_again,omitempty"`
 	// For other models, the baselines on the rows of the newest measurements, oldest first.
-	Cards         []*LiveCard `protobuf:"bytes,11,rep,name=cards,proto3" json:"cards,omitempty"`
+	Cards []*LiveCard `protobuf:"bytes,11,rep,name=cards,proto3" json:"cards,omitempty"`
+	// True if the measurements score logged predictions, and false if they score imported rows.
+	Logged bool `protobuf:"varint,12,opt,name=logged,proto3" json:"logged,omitempty"`
+	// The inputs, at most 8, whose changes after a logged prediction go with the label and inflate
+	// the metric. This field and the next rest on at least 50 outcomes.
+	LateInputs []string `protobuf:"bytes,13,rep,name=late_inputs,json=lateInputs,proto3" json:"late_inputs,omitempty"`
+	// True if logged predictions were clearly worse because their history features were incomplete.
+	StaleHistory  bool `protobuf:"varint,14,opt,name=stale_history,json=staleHistory,proto3" json:"stale_history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19736,6 +19743,27 @@ func (x *ModelCondition) GetCards() []*LiveCard {
 		return x.Cards
 	}
 	return nil
+}
+
+func (x *ModelCondition) GetLogged() bool {
+	if x != nil {
+		return x.Logged
+	}
+	return false
+}
+
+func (x *ModelCondition) GetLateInputs() []string {
+	if x != nil {
+		return x.LateInputs
+	}
+	return nil
+}
+
+func (x *ModelCondition) GetStaleHistory() bool {
+	if x != nil {
+		return x.StaleHistory
+	}
+	return false
 }
 
 // LiveCard compares the shared model with a node's baselines on the rows of one measurement. Each
@@ -22135,7 +22163,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"refused_ms\x18\x05 \x01(\x03R\trefusedMs\x12\x18\n" +
 	"\arefusal\x18\x06 \x01(\tR\arefusal\x12#\n" +
-	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xcc\x02\n" +
+	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xaa\x03\n" +
 	"\x0eModelCondition\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x12\n" +
 	"\x04days\x18\x02 \x03(\rR\x04days\x12\x12\n" +
@@ -22150,7 +22178,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"popularity\x12\x1b\n" +
 	"\tbuy_again\x18\n" +
 	" \x03(\x02R\bbuyAgain\x12(\n" +
-	"\x05cards\x18\v \x03(\v2\x12.choir.v1.LiveCardR\x05cards\"\x92\x01\n" +
+	"\x05cards\x18\v \x03(\v2\x12.choir.v1.LiveCardR\x05cards\x12\x16\n" +
+	"\x06logged\x18\f \x01(\bR\x06logged\x12\x1f\n" +
+	"\vlate_inputs\x18\r \x03(\tR\n" +
+	"lateInputs\x12#\n" +
+	"\rstale_history\x18\x0e \x01(\bR\fstaleHistory\"\x92\x01\n" +
 	"\bLiveCard\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x14\n" +
 	"\x05first\x18\x02 \x03(\x02R\x05first\x12\x16\n" +
