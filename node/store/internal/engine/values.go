@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"choir.example/internal/encoding/canon"
@@ -80,8 +81,11 @@ func (db *DB) Value(name string) ([]byte, error) {
 }
 
 // Value returns the named value, or nil if there is none.
-func (sn *Snapshot) Value(name string) ([]byte, error) {
-	return sn.state.value(name).read(nil, sn.readBlob)
+func (sn *Snapshot) Value(name string) ([]byte, error) { return sn.ValueInto(nil, name) }
+
+// ValueInto is like Value but may reuse buffer for the result.
+func (sn *Snapshot) ValueInto(buffer []byte, name string) ([]byte, error) {
+	return sn.state.value(name).read(buffer[:0], sn.readBlob)
 }
 
 // RecoverValue is like Value but corrects a single-bit error.
@@ -96,6 +100,18 @@ func (tx *Tx) Value(name string) ([]byte, error) { return tx.ValueInto(nil, name
 // ValueInto is like Value but may reuse buffer for the result.
 func (tx *Tx) ValueInto(buffer []byte, name string) ([]byte, error) {
 	return tx.findValue(name).read(buffer[:0], tx.readBlob)
+}
+
+// ValueNames is like State.ValueNames, but includes the transaction's changes.
+func (tx *Tx) ValueNames(prefix string) []string {
+	names := slices.DeleteFunc(tx.base.state.ValueNames(prefix), tx.ValueChanged)
+	for name, v := range tx.values {
+		if v != nil && strings.HasPrefix(name, prefix) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // ValueChanged reports whether the transaction has set or removed the named value.

@@ -131,6 +131,7 @@ func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 			clearFileZone(tx, next.schema),
 			useArrowZones(tx, next.schema), noteHashedColumns(tx, next.schema))
 		held := tx.Schema()
+		tx.FitPredictions(next.schema)
 		tx.SetSchema(next.schema)
 		if err == nil && held != nil {
 			err = applyRowRules(tx, held)

@@ -60,7 +60,8 @@ func (n Node) hideOrdered(ctx context.Context, orders forget.Tombstones) error {
 func (n Node) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
 	err := n.withOrdered(ctx, orders, func(pass *table.RowPass, ordered table.Predicate) error {
 		_, err := pass.DestroyRows(func(row schemas.Row, m *engine.Meta) bool {
-			return (!hidden || m.Hidden&table.HiddenErased != 0) && ordered(row, m)
+			marked := m.Hidden&table.HiddenErased != 0
+			return (!hidden || marked || table.IsPrediction(m)) && ordered(row, m)
 		})
 		return err
 	})

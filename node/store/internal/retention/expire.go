@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
@@ -60,7 +61,7 @@ func (n Node) Expire(
 		name := t.Schema().Name
 		e := &tableSweep{Moment: m, how: how, Expiry: Expiry{Table: name, source: t},
 			hold: n.Policy.Hold(name), unknownTable: unknownKeepTable(m.Keep, name, exists)}
-		if err := e.run(ctx, last); err != nil {
+		if err := cmp.Or(e.run(ctx, last), e.expirePredictions(ctx)); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("expire rows of table %s: %w", name, err))
 			e.Why, e.revision, e.oldest = err.Error(), 0, forget.Never
 		}
@@ -136,6 +137,21 @@ func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
 		e.Why = e.why()
 	}
 	return unread
+}
+
+// expirePredictions removes old logged predictions, which may have no row. It waits while the
+// destruction of rows is postponed.
+func (e *tableSweep) expirePredictions(ctx context.Context) error {
+	if !e.how.Destroy && !e.how.Confirm || e.hold != (forget.Hold{}) ||
+		len(e.source.State().ValueNames(predictionlog.ChunkPrefix)) == 0 {
+		return nil
+	}
+	return e.source.Pass(ctx, func(pass *table.RowPass) error {
+		if _, cutoff := e.Cutoffs(e.Table); cutoff != forget.Never {
+			return pass.ExpirePredictions(e.older(pass, cutoff))
+		}
+		return pass.ExpirePredictions(nil)
+	})
 }
 
 // rowTime returns a function that gives the time from which a row's age is measured.

@@ -1,12 +1,14 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
@@ -32,7 +34,7 @@ type Owned struct {
 	TrainerData bool `json:"trainer_data,omitempty"`
 	// Nobody is true if the search was for rows that have no owner (see FindOwnerless).
 	Nobody bool `json:"nobody,omitempty"`
-	// Predictions holds, per model, the owner's prediction inputs that are stored for feedback.
+	// Predictions holds, per model, the owner's predictions that are logged or cached for feedback.
 	Predictions []OwnedRows `json:"predictions"`
 	Tombstone   *Tombstone  `json:"tombstone,omitempty"` // nil if the owner was never erased
 	// Releases lists, oldest first, the releases that this node helped to train after it received
@@ -66,6 +68,8 @@ type OwnedRows struct {
 	Columns []string `json:"columns"` // all columns, in order
 	Hashed  []string `json:"hashed"`  // columns that are stored only as hashes
 	Count   int      `json:"count"`   // number of rows found
+	// Logged is true for the prediction log, and false for a table or for cached predictions.
+	Logged bool `json:"logged,omitempty"`
 	// Encoded lists the columns for which the table also caches embedding vectors. The vectors are
 	// destroyed with their rows.
 	Encoded []string `json:"encoded,omitempty"`
@@ -232,7 +236,7 @@ func historyEntities(s *schemas.Schema) (names []string) {
 	return append(names, schemas.NodeEntity)
 }
 
-// search finds the owner's rows in one table.
+// search finds the owner's rows and logged predictions in one table.
 func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now int64) error {
 	owners, times := forget.OwnersOf(pass.Schema()), forget.TimesOf(pass.Schema())
 	describer := found.describe(pass.Schema())
@@ -242,9 +246,14 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 			found.Encoded = append(found.Encoded, e.Column)
 		}
 	}
-	return pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
+	keys, owned := schemas.NewKeys(pass.Schema()), map[predictionlog.Key]bool{}
+	err := pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
 		if !o.wants(owners, row, &found.Ownerless) {
 			return
+		}
+		if pass.Schema().LogPredictions && !o.Nobody {
+			key, ok := predictionlog.KeyOf(keys, row)
+			owned[key] = ok
 		}
 		found.Count++
 		first := time.Unix(min(m.FirstSeen, m.Arrived), 0).UTC()
@@ -258,6 +267,7 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 				Waiting: m.Waiting, Values: describer.Values(row)})
 		}
 	})
+	return cmp.Or(err, o.searchLog(pass, owned, values))
 }
 
 // wants reports whether a row matches the search. In a search for a specific owner, it also
@@ -302,11 +312,7 @@ func (o *Owned) InPredictions(
 		if !o.wants(owners, row, &o.OwnerlessPredictions) {
 			return shared
 		}
-		i := slices.IndexFunc(o.Predictions, func(r OwnedRows) bool { return r.Name == model })
-		if i < 0 {
-			i, o.Predictions = len(o.Predictions), append(o.Predictions, OwnedRows{Name: model})
-		}
-		found := &o.Predictions[i]
+		found := o.predictionsOf(model, false)
 		found.Count++
 		// A search for rows without an owner only counts them and does not list them, because there
 		// may be very many.

@@ -31,6 +31,9 @@ type RowPass struct {
 	// those rows. Such a history repeats values only from the same customer's rows.
 	WholeOwners bool
 	unread      error // error for the first unreadable block
+
+	row  schemas.Row // this field and the next hold the results of AsRow
+	meta engine.Meta
 }
 
 // NewPass returns a pass over the rows of the transaction.
@@ -151,7 +154,8 @@ func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 }
 
 // RemoveRows removes the rows that the predicate selects, and returns their number. In the
-// remaining rows, it clears the history columns that may contain values of the removed rows.
+// remaining rows, it clears the history columns that may contain values of the removed rows. It also
+// removes their logged predictions, and any others that the predicate selects.
 //
 // An import that becomes empty is removed too. However, an import that has lost rows to damage is
 // kept, because those rows may still be restored.
@@ -161,9 +165,16 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 		return 0, err
 	}
 	var touched []string
+	logged := pass.newPredictionRemoval()
 	err = pass.EachBlock(pass.Blocks(), func(b *engine.Block, rows *engine.Rows) error {
 		before := rows.Len()
-		rows.DeleteFunc(func(i int) bool { return gone(rows.Row(i), &rows.Meta[i]) })
+		rows.DeleteFunc(func(i int) bool {
+			if !gone(rows.Row(i), &rows.Meta[i]) {
+				return false
+			}
+			logged.noteRemoved(rows.Row(i))
+			return true
+		})
 		removed += before - rows.Len()
 		if !blankHistories(histories, rows, 0) && rows.Len() == before {
 			return nil
@@ -183,7 +194,7 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 			pass.DropImport(id)
 		}
 	}
-	return removed, nil
+	return removed, logged.finish(gone, removed > 0)
 }
 
 // DestroyRows removes the rows that the predicate selects, along with the vocabulary entries that

@@ -1,13 +1,16 @@
 package table
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/memo"
 	"choir.example/node/store/internal/engine"
 )
@@ -32,6 +35,9 @@ type Table struct {
 	refusal atomic.Pointer[importlog.Refusal]
 
 	lastConversion memo.Last[schemaPair, conversion]
+
+	logged       sync.Map // caches the *loggedKeys of each model
+	loggedSchema memo.Last[*schemas.Schema, string]
 }
 
 // New returns the Table stored in an open DB.
@@ -66,7 +72,8 @@ func (t *Table) Delete(id string) (engine.Import, error) {
 	tx.Destroy()
 	tx.SetErasure(true)
 	tx.DropImport(r.ID)
-	if err = tx.pruneVocabularyIfRoom(context.Background()); err == nil {
+	err = cmp.Or(tx.clearLoggedHistory(), tx.pruneVocabularyIfRoom(context.Background()))
+	if err == nil {
 		err = tx.Commit()
 	}
 	if err != nil {

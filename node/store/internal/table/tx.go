@@ -61,6 +61,9 @@ func (tx *Tx) Commit() error {
 	if err := tx.Lock(context.Background()); err != nil || tx.IsDryRun() {
 		return err
 	}
+	if tx.restore {
+		tx.dropReplacedPredictions()
+	}
 	err := errors.Join(tx.enforceTombstones(), tx.hideSuspended(), tx.invalidateCopies())
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 
+	"choir.example/internal/data/predictionlog"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
 )
@@ -28,6 +29,9 @@ func DescribeValue(name string) string {
 		return "the list of recent batches"
 	case strings.HasPrefix(name, VectorsPrefix) || name == encodingsName:
 		return "the cached text vectors"
+	case strings.HasPrefix(name, predictionlog.ChunkPrefix),
+		strings.HasPrefix(name, predictionlog.SchemaPrefix):
+		return "the prediction log"
 	case name == unavailableName:
 		return "the list of unavailable items"
 	case name == DialectValue:

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"choir.example/internal/data/predictionlog"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
@@ -46,6 +47,12 @@ func (tx *Tx) PruneVocabulary(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	// An erasure must still find a listed owner who has only logged predictions.
+	_ = tx.Predictions().Each(predictionlog.ChunkPrefix,
+		func(h *predictionlog.Header, e *predictionlog.Entry) {
+			row, _ := pass.AsRow(h, e)
+			words.Note(row)
+		})
 	tx.SetSchema(words.Blanked())
 	return nil
 }

@@ -115,7 +115,7 @@ func (c *eraseCommand) print(w io.Writer, node string, o *store.Owned) {
 			format.Count(table.Count, "row"))
 	}
 	for _, model := range o.Predictions {
-		fmt.Fprintf(w, "model %s: %s\n", model.Name, format.Count(model.Count, "stored prediction"))
+		fmt.Fprintf(w, "model %s: %s\n", model.Name, format.Count(model.Count, predictionNoun(model)))
 	}
 	printLimits(w, o, c.Node)
 }

@@ -54,11 +54,18 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		err = errors.Join(err, printOwned(t.Out, "table", table))
 	}
 	for _, model := range o.Predictions {
-		err = errors.Join(err, printOwned(t.Out, "stored predictions of model", model))
+		err = errors.Join(err, printOwned(t.Out, predictionNoun(model)+"s of model", model))
 	}
 	printLimits(messages, o, c.Node)
 	printTrainedModels(messages, name, o)
 	return errors.Join(err, o.Err(), elsewhere)
+}
+
+func predictionNoun(of store.OwnedRows) string {
+	if of.Logged {
+		return "logged prediction"
+	}
+	return "stored prediction"
 }
 
 // printOwned prints a customer's rows from one table, or the customer's stored predictions from one
@@ -77,7 +84,7 @@ func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
 	fmt.Fprintln(w)
 	if len(rows.History) > 0 {
 		fmt.Fprintf(w, "history features (label means, counts, recency) may summarise these rows by %s; "+
-			"they are not stored\n", strings.Join(rows.History, ", "))
+			"they are not stored with the rows\n", strings.Join(rows.History, ", "))
 	}
 	tab := cli.NewDataTable(append([]string{"FROM", "ARRIVED", "SPLIT"}, rows.Columns...)...)
 	for _, row := range rows.Rows {

@@ -1,0 +1,97 @@
+// Package predictionlog is the format of a table's prediction log, which keeps a model's first
+// prediction for each row key. A table stores the log in named values, so it is sealed, backed up
+// and dropped with the rows:
+//
+//	predictions/MODEL/DAY/RELEASE/SCHEMA/N   a chunk: a Header, and then entries
+//	prediction schemas/SCHEMA                the release's schema, which describes the inputs
+//
+// The log holds no outcomes. Readers find them in the table, by key.
+package predictionlog
+
+import (
+	"encoding/binary"
+	"time"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Capacity is the number of a model's predictions beyond which the log keeps only a sample.
+const Capacity = 100_000
+
+// Lifetime returns how long a table keeps a prediction, unless its rows expire sooner.
+func Lifetime(table *schemas.Schema) time.Duration {
+	return 90*24*time.Hour + schemas.LabelDelay(table)
+}
+
+// Key is a row key, shortened to 64 uniformly distributed bits.
+type Key uint64
+
+// KeyOf returns the key of a table's row, if it has one.
+func KeyOf(keys *schemas.Keys, row schemas.Row) (Key, bool) {
+	hash, ok := keys.Of(row)
+	return Key(binary.BigEndian.Uint64(hash[:])), ok
+}
+
+// Entry is one prediction.
+type Entry struct {
+	Key      Key
+	At       int64       // Unix time of the request
+	Identity []float64   // the table's values of Header.Identity
+	Inputs   schemas.Row // in the release's schema; see Keeps
+	// History holds the history features. They summarise other rows, so the table empties it
+	// whenever it destroys any row.
+	History []float64
+	// Shared is the federated model's number, its probability of true, or that of each class.
+	// Personal is empty unless a personal model was served instead.
+	Shared, Personal []float64
+	Naive            []float64 // for a series: the seasonal forecast, and then the moving averages
+}
+
+// Keeps reports whether Entry.Inputs has the values of a column. Images are too large, and
+// histories repeat other rows.
+func Keeps(c *schemas.Column) bool {
+	return c.Kind != schemas.Image && !schemas.Gathered(c) && !c.FromHistory
+}
+
+// Served returns the prediction that the client received.
+func (e *Entry) Served() []float64 {
+	if len(e.Personal) > 0 {
+		return e.Personal
+	}
+	return e.Shared
+}
+
+// Header holds what the entries of a chunk share.
+type Header struct {
+	Identity []string // the table's owner and time columns, which erasure and expiry read
+	// Constant is the constant baseline's prediction, in the form of Entry.Shared.
+	Constant []float64
+	// Mean is the mean of Entry.Shared on the rows behind Constant. It is empty unless the node
+	// personalises the release; see scorecard.Offset.
+	Mean []float64
+}
+
+// Batch holds new predictions of one release. The table sets their keys and identities.
+type Batch struct {
+	Model   string
+	Release uint64
+	Schema  *schemas.Schema // the release's
+	Header  Header
+	Entries []Entry
+	Table   *schemas.Schema // the table's schema at the time of the requests
+	Rows    []schemas.Row   // the requests in that schema, parallel to Entries
+}
+
+// Counts says what became of new predictions. It omits those that are not needed: repeated keys,
+// known outcomes, erased or expired rows, and keys outside the sample.
+type Counts struct {
+	Logged  int `json:"logged"`
+	NoKey   int `json:"no_key,omitempty"`
+	NoOwner int `json:"no_owner,omitempty"` // named neither an owner nor a stored key
+	Lost    int `json:"lost,omitempty"`     // could not be written
+}
+
+// Plus returns the sum of both counts.
+func (c Counts) Plus(o Counts) Counts {
+	return Counts{c.Logged + o.Logged, c.NoKey + o.NoKey, c.NoOwner + o.NoOwner, c.Lost + o.Lost}
+}
