@@ -307,6 +307,7 @@ func (n *Node) handleBackup(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer n.eraser.Delay()()
+	n.recorder.Flush()
 	out := &trackingWriter{w: w}
 	if strings.HasSuffix(r.URL.Path, "-sound") {
 		err = n.tables.BackupSound(r.Context(), tableOf(r), out, lock, func(l store.Loss) {

@@ -107,6 +107,9 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 	}
 	var metricTexts []string
 	of := "the federated model"
+	if m.Logged {
+		of += "'s logged predictions"
+	}
 	for i := len(m.Days) - 1; i >= 0; i-- {
 		rows := format.Count(m.Rows[i], "row")
 		if m.Metric == "auc" {
@@ -134,6 +137,13 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 		second := scorecard.CardFigures(livequality.KindOf(m.Metric))[1].Key
 		lines = append(lines, fmt.Sprintf("model %s, %s and then each baseline, up to %s: %s %v, %s %v",
 			m.Model, of, date(c.Day), m.Metric, c.First, second, c.Second))
+	}
+	if len(m.LateInputs) > 0 {
+		lines = append(lines, fmt.Sprintf("model %s: these inputs change after the prediction: %s",
+			m.Model, strings.Join(m.LateInputs, ", ")))
+	}
+	if m.StaleHistory {
+		lines = append(lines, fmt.Sprintf("model %s: its predictions had stale history", m.Model))
 	}
 	for _, d := range m.Drifted {
 		source := "new rows"

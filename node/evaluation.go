@@ -62,7 +62,7 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
 			Others: r.Federated, Alone: r.Local, Personal: r.Personal, Refused: r.Refused,
 			Unjudged: r.NotEvaluated, Later: n.live.Later(r.Model), Baskets: r.Baskets,
-			Headline: cmp.Or(n.live.Record(r.Model).Headline, r.Headline())})
+			Headline: cmp.Or(n.live.Headline(r.Model), r.Headline())})
 	}
 	if n.server == nil {
 		return all
@@ -72,7 +72,7 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	for _, used := range n.server.InUse() {
 		listed := slices.ContainsFunc(all, func(e LocalEvaluation) bool { return e.Model == used.Name })
 		e := LocalEvaluation{Model: used.Name, Release: used.Version, Later: n.live.Later(used.Name),
-			Headline: n.live.Record(used.Name).Headline}
+			Headline: n.live.Headline(used.Name)}
 		switch {
 		case listed || e.Later == nil && e.Headline == nil:
 			continue

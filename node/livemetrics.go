@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 
+	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/node/internal/livemetrics"
@@ -12,6 +13,9 @@ import (
 
 // trainingSample defers the use of n.live, which is created after the prediction server.
 func (n *Node) trainingSample(m *model.Model) []schemas.Row { return n.live.TrainingSample(m) }
+
+// logHeader does the same for the prediction log.
+func (n *Node) logHeader(m *model.Model) predictionlog.Header { return n.live.LogHeader(m) }
 
 // liveMetricsCollector exports the latest live metrics of the served models to Prometheus.
 type liveMetricsCollector struct{ watch *livemetrics.Monitor }
@@ -34,7 +38,7 @@ func (m liveMetricsCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	for _, q := range m.watch.Reports() {
 		for _, d := range slices.Backward(q.Days) {
-			if d.Shared == nil {
+			if d.Shared == nil || d.Open > d.Rows {
 				continue
 			}
 			for answer, value := range map[string]*float64{"shared": d.Shared, "personal": d.Personal} {

@@ -35,6 +35,7 @@ import (
 	"choir.example/node/internal/orders"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/personalize"
+	"choir.example/node/internal/recorder"
 	"choir.example/node/internal/releases"
 	"choir.example/node/internal/schedule"
 	"choir.example/node/internal/tableoffers"
@@ -87,6 +88,7 @@ type Node struct {
 	adapter    *personalize.Adapter
 	permission atomic.Pointer[reportPermission]
 	live       *livemetrics.Monitor
+	recorder   *recorder.Recorder
 
 	metrics       *metrics
 	health        *health        // nil unless Config.Health is set

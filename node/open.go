@@ -20,6 +20,7 @@ import (
 	"choir.example/node/internal/orders"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/personalize"
+	"choir.example/node/internal/recorder"
 	"choir.example/node/internal/releases"
 	"choir.example/node/internal/schedule"
 	"choir.example/node/internal/training"
@@ -172,15 +173,20 @@ func (n *Node) openOutbox(dataKey *seal.Box) (err error) {
 
 // openServer opens the prediction server, if the node has one.
 func (n *Node) openServer(limits examples.Budget) (err error) {
+	n.recorder = recorder.New(n.logHeader, n.deps.Log)
 	if n.cfg.HTTP == "" && !n.cfg.InProcess {
 		return nil
+	}
+	logTo := n.recorder
+	if n.cfg.Device { // it computes no live metrics
+		logTo = nil
 	}
 	n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
 		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions, Shares: n.cfg.shares(),
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
 		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RecentPredictionBytes(),
 		RequestBytes: limits.RequestBytes(), Personal: n.personalAdjuster, Encode: n.encoders.EncodeRows,
-		TrainingSample: n.trainingSample, Histories: n.trainer.Examples.Histories,
+		TrainingSample: n.trainingSample, Histories: n.trainer.Examples.Histories, Recorder: logTo,
 		Personalises: func(m *model.Model) bool { return n.adapter.Allows(m) }})
 	if err != nil {
 		return err
@@ -201,8 +207,8 @@ func (n *Node) openReleases() {
 	}
 	n.evaluator.Open(n.cfg.Dir, n.box)
 	n.live = livemetrics.Open(n.cfg.Dir, n.box, livemetrics.Deps{Server: n.server,
-		Evaluator: n.evaluator,
-		Now:       n.deps.Now, Log: n.deps.Log})
+		Evaluator: n.evaluator, Recorder: n.recorder, Encode: n.encoders.EncodeRows,
+		Now: n.deps.Now, Log: n.deps.Log})
 	n.evaluator.BeforeChange = n.live.Flush
 	n.releases = releases.New(
 		releases.Config{Dir: n.cfg.Dir, Variant: n.cfg.Variant, Models: n.cfg.models()},
@@ -259,7 +265,7 @@ func (n *Node) openErasure(dataKey *seal.Box, machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.HeldBytes("") > 0 },
 		DropState: n.trainer.StrategyState.DropAll, DropPersonal: n.dropPersonal,
-		TrainerData: n.trainer.Programs.MayReadOwnData()}
+		TrainerData: n.trainer.Programs.MayReadOwnData(), FlushLog: n.recorder.Flush}
 	n.erasures = &erasure.Queue{Config: n.cfg.Erasures, Rows: n.eraser, Log: n.deps.Log,
 		Confirm: n.orders.Confirm}
 	n.orders.Handlers[audit.OrderErase] = n.erasures.Enqueue

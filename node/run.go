@@ -175,7 +175,7 @@ func (n *Node) serveAll() (stop func(), err error) {
 		}
 	}
 	if n.server != nil {
-		stops = append(stops, n.server.Start())
+		stops = append(stops, n.server.Start(), n.recorder.Start())
 	}
 	if n.health != nil {
 		stops = append(stops, n.health.start(n.deps.Log))

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/node/internal/historycache"
+	"choir.example/node/internal/recorder"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -54,6 +55,8 @@ type Deps struct {
 	HistoryRows int
 	// Histories holds the indexes for history features. If it is nil, the server keeps its own.
 	Histories *historycache.Cache
+	// Recorder writes the prediction logs of the tables. If it is nil, nothing is logged.
+	Recorder *recorder.Recorder
 	// RememberedBytes is the memory limit of the cache of recent predictions. The cache lets a
 	// client send feedback with only a prediction's id. If the limit is 0, the cache holds up to
 	// 100,000 rows, or 128 MiB of images.

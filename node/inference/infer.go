@@ -211,8 +211,16 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 		return nil, err
 	}
 	q.Ranker = m.ranker(rows, space.lists, !answer.personal)
+	logged := s.startRecording(m, &p)
+	if logged != nil {
+		personal := q.Adjust
+		q.Adjust = func(outputs []float32) { logged.adjust(outputs, personal) }
+	}
 	if answer.outputs, err = m.outputs(q, chosen, &warnings, space); err != nil {
 		return nil, err
+	}
+	if logged != nil {
+		s.deps.Recorder.Add(&logged.Served)
 	}
 	m.warnOfLabel(in, &warnings)
 	req.warnUnknownParameters(&warnings)

@@ -21,6 +21,18 @@ type Naive struct {
 	HasSeason bool
 }
 
+// List returns the seasonal forecast and the means.
+func (n Naive) List() []float64 { return append([]float64{n.Seasonal}, n.Means[:]...) }
+
+// NaiveFrom is the inverse of List. Forecasts that the list lacks are NaN.
+func NaiveFrom(list []float64) (n Naive) {
+	all := slices.Repeat([]float64{math.NaN()}, 1+len(n.Means))
+	copy(all, list)
+	n.Seasonal = all[0]
+	copy(n.Means[:], all[1:])
+	return n
+}
+
 // SeriesEntity returns the entity that identifies a series: the first with the most columns.
 func SeriesEntity(s *schemas.Schema) string {
 	return slices.MaxFunc(s.History.By, func(a, b string) int {

@@ -33,6 +33,10 @@ type Headline struct {
 	AveragePrecision  float64 `json:"average_precision,omitempty"`
 	BaselinePrecision float64 `json:"baseline_precision,omitempty"`
 	Baskets           bool    `json:"baskets,omitempty"` // true if Rows counts baskets
+	// Logged is true if a live metric scores logged predictions, and false if it scores imported rows.
+	// OpenShare is the fraction of the same days' predictions that have no outcome yet.
+	Logged    bool    `json:"logged,omitempty"`
+	OpenShare float64 `json:"open_share,omitempty"`
 }
 
 // NewHeadline converts one node's scorecard.
@@ -61,10 +65,15 @@ func (h Headline) String() string {
 	if h.Baskets {
 		unit = "basket"
 	}
-	if h.Source == SourceLive {
+	switch {
+	case h.Logged:
+		unit = "outcome"
+		text = fmt.Sprintf("live %s, on %s (%.0f %% still open)", text,
+			format.Count(h.Rows, "served prediction"), 100*h.OpenShare)
+	case h.Source == SourceLive:
 		text = fmt.Sprintf("live %s, on %s that arrived in the last %d days", text,
 			format.Count(h.Rows, unit), OwnerDays)
-	} else {
+	default:
 		text += ", on this node's held-out validation " + unit + "s"
 	}
 	return text + map[scorecard.Verdict]string{scorecard.Better: ": better than the baseline",
@@ -74,7 +83,8 @@ func (h Headline) String() string {
 
 // Record holds a node's live results for choir node compare. It must stay on the node too.
 type Record struct {
-	Headline *Headline
+	// Headline scores imported rows, as do the cards. Logged scores logged predictions; it may be nil.
+	Headline, Logged *Headline
 	// Served is the card behind Headline, and Shared its Model field without personalisation.
 	Served scorecard.Card
 	Shared scorecard.Pair

@@ -4,6 +4,8 @@ import (
 	"math"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/model"
+	"choir.example/model/kernel"
 	"choir.example/model/task"
 )
 
@@ -29,15 +31,73 @@ func ForAnswers(label schemas.Column) (s Scorer, err error) {
 	return s, err
 }
 
+const minProbability = 1e-6
+
 // Logit returns the output with which a classifier gives a class, or true, the probability p. It
 // limits the loss of a class that the model rules out.
 func (s Scorer) Logit(p float64) float32 {
-	const minProbability = 1e-6
 	logit := math.Log(max(p, minProbability))
 	if s.kind() == schemas.Boolean {
 		logit -= math.Log(max(1-p, minProbability))
 	}
 	return float32(logit)
+}
+
+// Answer converts one row's outputs to a number, the probability of true, or that of each class.
+// Unlike outputs, answers mean the same in every release.
+func (s Scorer) Answer(outputs []float32) []float64 {
+	switch s.kind() {
+	case schemas.Numeric:
+		return []float64{s.Stats.Value(outputs[0])}
+	case schemas.Boolean:
+		return []float64{model.Probability(outputs[0])}
+	}
+	shares, answer := make([]float32, len(outputs)), make([]float64, len(outputs))
+	kernel.Softmax(shares, outputs)
+	for class, share := range shares {
+		if share >= minProbability { // zeros take less space
+			answer[class] = float64(share)
+		}
+	}
+	return answer
+}
+
+// Recorded returns the predictor of answers that rows hold at the given position.
+func (s Scorer) Recorded(at int) Predictor {
+	return func(b Batch, _, outputs []float32) {
+		for i, row := range b.Rows {
+			s.putAnswer(outputs[i*s.Outputs:][:s.Outputs], row[at:])
+		}
+	}
+}
+
+// putAnswer is the inverse of Answer.
+func (s Scorer) putAnswer(outputs []float32, answer []float64) {
+	if s.kind() == schemas.Numeric {
+		copy(outputs, s.OutputsFor(answer[0]))
+		return
+	}
+	for i := range outputs {
+		outputs[i] = s.Logit(answer[i])
+	}
+}
+
+// ConstantAnswer returns the answer of the constant baseline.
+func (s Scorer) ConstantAnswer(k *Known) []float64 { return s.Answer(s.constantOutputs(k.labels)) }
+
+// NewRecordedSheet is NewSheet for a recorded result of ConstantAnswer.
+func (s Scorer) NewRecordedSheet(constant []float64, series bool) *Sheet {
+	one := make([]float32, s.Outputs)
+	s.putAnswer(one, constant)
+	return s.newSheet(s.baselines(one, series))
+}
+
+// RemoveRecordedOffset is Offset.Remove for recorded results of ConstantAnswer and Offset.Mean.
+func (s Scorer) RemoveRecordedOffset(shared Predictor, constant, mean []float64) Predictor {
+	from, to := make([]float32, s.Outputs), make([]float32, s.Outputs)
+	s.putAnswer(from, mean)
+	s.putAnswer(to, constant)
+	return shifted(shared, from, to)
 }
 
 // Append adds the scores of a later period on the same node. Finish with Scorer.Rerank.

@@ -91,14 +91,18 @@ func (k *Known) Counts() []float64 { return k.labels.Counts }
 
 // Baselines returns a node's predictors, indexed by Baseline.
 func (s Scorer) Baselines(k *Known) []Predictor {
-	one := s.constantOutputs(k.labels)
+	return s.baselines(s.constantOutputs(k.labels), k.Series)
+}
+
+// baselines takes the outputs of the constant baseline for one row.
+func (s Scorer) baselines(one []float32, series bool) []Predictor {
 	constant := func(_ Batch, _, outputs []float32) {
 		for row := range slices.Chunk(outputs, len(one)) {
 			copy(row, one)
 		}
 	}
 	all := []Predictor{Constant: constant}
-	if !k.Series {
+	if !series {
 		return all
 	}
 	all = append(all, s.forecaster(constant, func(n *history.Naive) float64 { return n.Seasonal }))

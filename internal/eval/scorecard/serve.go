@@ -86,16 +86,24 @@ func (o *Offset) Add(rows []schemas.Row, shared Predictor) {
 // Remove returns the shared predictor with its outputs shifted by the difference between the mean
 // label and the mean prediction. For classes and long-tailed numbers, that shift acts as a factor.
 func (o *Offset) Remove(shared Predictor) Predictor {
-	labels := o.known.labels
-	if labels.Rows == 0 || math.IsNaN(o.predicted[0]) {
-		return shared
+	return shifted(shared, o.meanOutputs(), o.scorer.constantOutputs(o.known.labels))
+}
+
+// Mean returns the shared model's mean answer.
+func (o *Offset) Mean() []float64 { return o.scorer.Answer(o.meanOutputs()) }
+
+func (o *Offset) meanOutputs() []float32 {
+	mean := o.known.labels
+	if !math.IsNaN(o.predicted[0]) {
+		mean.Sum, mean.Counts = o.predicted[0], o.predicted
+		if o.scorer.kind() == schemas.Boolean {
+			mean.Counts = []float64{mean.Rows - mean.Sum, mean.Sum}
+		}
 	}
-	predicted := labels
-	predicted.Sum, predicted.Counts = o.predicted[0], o.predicted
-	if o.scorer.kind() == schemas.Boolean {
-		predicted.Counts = []float64{labels.Rows - predicted.Sum, predicted.Sum}
-	}
-	to, from := o.scorer.constantOutputs(labels), o.scorer.constantOutputs(predicted)
+	return o.scorer.constantOutputs(mean)
+}
+
+func shifted(shared Predictor, from, to []float32) Predictor {
 	return func(b Batch, x, outputs []float32) {
 		shared(b, x, outputs)
 		for i := range outputs {

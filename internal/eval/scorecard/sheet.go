@@ -18,23 +18,35 @@ type Sheet struct {
 	clusters  *schemas.GroupCounter
 	// sums has one element for each baseline, and then for each model. A cluster has one fold.
 	sums   [][folds]model.Evaluation
+	used   int // number of folds that have rows
 	misses int64
 }
 
 // NewSheet returns an empty sheet for a node that knows the given labels.
-func (s Scorer) NewSheet(k *Known) *Sheet {
-	return &Sheet{scorer: s, baselines: s.Baselines(k),
+func (s Scorer) NewSheet(k *Known) *Sheet { return s.newSheet(s.Baselines(k)) }
+
+func (s Scorer) newSheet(baselines []Predictor) *Sheet {
+	return &Sheet{scorer: s, baselines: baselines,
 		clusters: schemas.NewClusterCounter(s.Stats.Schema())}
 }
 
 // Add scores a batch. Every call must pass the same models.
 func (h *Sheet) Add(b Batch, models ...Predictor) {
-	all, foldOf := slices.Concat(h.baselines, models), make([]int, len(b.Rows))
+	clusters := make([]int, len(b.Rows))
+	for i, row := range b.Rows {
+		clusters[i] = h.clusters.Add(row)
+	}
+	h.AddClustered(b, clusters, models...)
+}
+
+// AddClustered is Add for rows without a group or a time. The caller numbers their clusters from 0.
+func (h *Sheet) AddClustered(b Batch, clusters []int, models ...Predictor) {
+	all := slices.Concat(h.baselines, models)
 	if h.sums == nil {
 		h.sums = make([][folds]model.Evaluation, len(all))
 	}
-	for i, row := range b.Rows {
-		foldOf[i] = h.clusters.Add(row) % folds
+	for _, cluster := range clusters {
+		h.used = max(h.used, min(cluster+1, folds))
 	}
 	var some, labels []float32
 	width := h.scorer.Outputs
@@ -42,7 +54,7 @@ func (h *Sheet) Add(b Batch, models ...Predictor) {
 		for fold := range folds {
 			some, labels = some[:0], labels[:0]
 			for i := range y {
-				if foldOf[at+i] == fold {
+				if clusters[at+i]%folds == fold {
 					some, labels = append(some, outputs[i*width:][:width]...), append(labels, y[i])
 				}
 			}
@@ -77,7 +89,7 @@ func (h *Sheet) without(k, fold int) (e model.Evaluation) {
 
 // values returns the metrics of predictor k without each fold, and last with all folds.
 func (h *Sheet) values(k int) (all []Pair) {
-	for fold := range min(h.clusters.Count(), folds) + 1 {
+	for fold := range h.used + 1 {
 		var p Pair
 		metrics := Combine(h.scorer.Task, Scores{Sums: h.without(k, fold)})
 		for i, f := range CardFigures(h.scorer.kind()) {

@@ -33,7 +33,7 @@ func (s scorer) baselineScores(f *fleet) []scorecard.Scores {
 func (r *Result) BaselineDescription() string {
 	switch {
 	case r.Release != nil && r.Release.Recorded:
-		return r.Release.Live.BaselineName
+		return r.Release.recordedBaseline
 	case r.Series != nil && r.Series.best != scorecard.Constant:
 		return "the " + r.Series.best.Name(r.Metric) + " forecast of each series"
 	case r.Metric == "rmse":

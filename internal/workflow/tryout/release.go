@@ -1,6 +1,7 @@
 package tryout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,8 +37,9 @@ type Release struct {
 	Local  []LocalModel `json:"alone_models,omitempty"`
 	Chosen string       `json:"alone_model,omitempty"`
 
-	retrained, truncated bool  // the personal model is not the served one; see Header.Truncated
-	localRows            int64 // the recorded rows on which a local model was scored
+	retrained, truncated bool   // the personal model is not the served one; see Header.Truncated
+	localRows            int64  // the recorded rows on which a local model was scored
+	recordedBaseline     string // name of the baseline if Recorded is true
 }
 
 const jobsModel = "the job's model"
@@ -66,7 +68,7 @@ func CompareRelease(
 	r := newResult(c)
 	r.Nodes, r.Best = 1, fmt.Sprint("release ", s.Version)
 	r.Release = &Release{Node: s.Node, Model: m.Name, Version: s.Version, Reserved: s.Reserved,
-		truncated: s.Truncated, Live: s.Live.Headline}
+		truncated: s.Truncated, Live: cmp.Or(s.Live.Logged, s.Live.Headline)}
 	switch {
 	case !predictor.IsBaskets(m) && needsRecord(s):
 		r.concludeFromRecord(schema, s.Live)

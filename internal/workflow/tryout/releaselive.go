@@ -62,7 +62,7 @@ func (r *Result) concludeFromRecord(schema *schemas.Schema, live livequality.Rec
 	}
 	r.Release.Recorded, r.Release.localRows = true, live.OverLocal.Rows
 	r.Metric, r.Rows.Test = both[k].Key, int(live.Served.Rows)
-	r.AgainstBaseline = live.Headline.Verdict
+	r.AgainstBaseline, r.Release.recordedBaseline = live.Headline.Verdict, live.Headline.BaselineName
 	localWins := r.Gain.ClearlyBelow() && r.BestLocal.Advantage(r.Baseline) > 0
 	r.Outcome = r.outcome(r.AgainstBaseline == scorecard.Better || localWins)
 	if r.AgainstBaseline == scorecard.NotBetter && !localWins {

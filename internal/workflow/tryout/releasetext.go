@@ -33,7 +33,11 @@ func (r *Result) releaseNotes() []string {
 	all := []string{source + " They neither trained nor selected a model."}
 	if live := r.Release.Live; live != nil {
 		all = append(all, fmt.Sprintf("As in choir node status: %s.", live))
-		if r.Slices == nil && format.Metric(live.Served) != r.BestModel.Federated.String() {
+		switch differs := format.Metric(live.Served) != r.BestModel.Federated.String(); {
+		case differs && live.Logged:
+			all = append(all, "That is what the node served. The table instead scores the rows as they "+
+				"were imported; choir node status lists the inputs that changed in between.")
+		case differs && r.Slices == nil:
 			all = append(all, "That is what the node delivered day by day. The table instead scores "+
 				"fixed models on all test rows at once.")
 		}

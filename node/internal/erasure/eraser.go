@@ -32,6 +32,7 @@ type Eraser struct {
 	// TrainerData is true if the node's external trainer may have its own copy of data outside the
 	// node's tables. An erasure cannot delete such data.
 	TrainerData bool
+	FlushLog    func() // writes the predictions that wait for the log; may be nil
 
 	delays atomic.Int32
 
@@ -43,7 +44,14 @@ type Eraser struct {
 
 // Show returns the data that the node holds about a row owner.
 func (r *Eraser) Show(ctx context.Context, id string) (*store.Owned, error) {
-	return r.show(r.Tables.FindOwner(ctx, id, true))
+	return r.show(r.find(ctx, id, true))
+}
+
+func (r *Eraser) find(ctx context.Context, id string, values bool) (*store.Owned, error) {
+	if r.FlushLog != nil {
+		r.FlushLog()
+	}
+	return r.Tables.FindOwner(ctx, id, values)
 }
 
 // show completes the result of a search for a customer in the node's tables (`found`). It adds the
@@ -65,7 +73,7 @@ func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
 func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	found, err := r.Tables.FindOwner(ctx, id, false)
+	found, err := r.find(ctx, id, false)
 	if err != nil {
 		return nil, fmt.Errorf("nothing was erased: %w", err)
 	}

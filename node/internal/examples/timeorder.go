@@ -115,16 +115,21 @@ const (
 	minPlausibleTime = 1_009_843_200
 )
 
-// arrivalOf returns when a row first reached the node, and whether that time is plausible. With a
-// label delay, it returns when the row's label became final.
-func (o *timeOrder) arrivalOf(m *store.Meta) (at int64, plausible bool) {
-	at = m.Arrived
+// ArrivalOf returns when a row first reached the node. With a label delay, it returns when the
+// row's label became final.
+func ArrivalOf(m *store.Meta) int64 {
+	at := m.Arrived
 	// If m.FirstSeen is near zero, its real value was lost when a backup was restored. Use
 	// m.Arrived in that case.
 	if m.FirstSeen > day {
 		at = min(m.FirstSeen, at)
 	}
-	at = cmp.Or(m.Matured, at)
+	return cmp.Or(m.Matured, at)
+}
+
+// arrivalOf is like ArrivalOf, and also reports whether the time is plausible.
+func (o *timeOrder) arrivalOf(m *store.Meta) (at int64, plausible bool) {
+	at = ArrivalOf(m)
 	return at, o.horizon == 0 || at >= minPlausibleTime && at <= o.horizon
 }
 

@@ -74,10 +74,25 @@ func (g *scorer) updatePrior(
 	return err
 }
 
-// Record returns a model's recent results as it was served. It is empty for too few rows.
+// Headline returns a model's live metric, or nil if there are too few outcomes.
+func (w *Monitor) Headline(name string) *livequality.Headline {
+	if h, _ := w.historyOf(name); h.Log.InUse {
+		return h.loggedHeadline(w.Now())
+	}
+	return w.Record(name).Headline
+}
+
+// Record returns a model's recent results on imported rows. It is empty for too few rows.
 func (w *Monitor) Record(name string) livequality.Record {
 	h, _ := w.historyOf(name)
-	periods := slices.DeleteFunc(w.recent(h),
+	r := h.worstRecord(w.recent(h))
+	r.Logged = h.loggedHeadline(w.Now())
+	return r
+}
+
+// worstRecord returns the record of all periods, or that of the current release if only it fails.
+func (h history) worstRecord(periods []Period) livequality.Record {
+	periods = slices.DeleteFunc(periods,
 		func(p Period) bool { return p.Cards.Served.Weight == 0 && p.Baskets.Count == 0 })
 	own := h.record(slices.DeleteFunc(slices.Clone(periods),
 		func(p Period) bool { return p.Release != h.Release }))

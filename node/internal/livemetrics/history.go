@@ -44,6 +44,14 @@ type history struct {
 	// coordinators. The live metrics of all earlier releases are not sent either.
 	Withheld uint64 `json:"withheld,omitempty"`
 
+	Log logResults `json:"log,omitzero"`
+	// Fixed is the newest release that removed a late input.
+	Fixed uint64 `json:"fixed,omitempty"`
+	// Outcomes that arrived up to these Unix times may be part of a point already. Reported has a time
+	// for each period of the log, and ReportedUntil applies to all.
+	Reported      map[string]int64 `json:"reported,omitempty"`
+	ReportedUntil int64            `json:"reported_until,omitempty"`
+
 	// `open` holds provisional scores for the rows that arrived today. These scores are not in the
 	// Periods field yet, and are recomputed whenever the table changes. They cover the rows from
 	// position `Mark` to position `openEnd`.
@@ -55,12 +63,14 @@ type history struct {
 // after a restart. The history is written to disk whenever this summary changes, which happens a
 // few times a day.
 func (h *history) saveKey() (o struct {
+	lastPoint                         int64
 	mark                              examples.Mark
 	release, withheld                 uint64
 	periods, points, columns, drifted int
 }) {
 	o.mark, o.release, o.periods, o.points = h.Mark, h.Release, len(h.Periods), len(h.Points)
 	o.columns, o.withheld = len(h.Columns), h.Withheld
+	o.lastPoint, o.drifted = h.LastPointDay.Unix(), len(h.Log.Inputs.Late())
 	for _, of := range h.Columns {
 		for _, c := range of.Columns {
 			o.drifted += min(len(c.How), 1) + min(len(c.Skew), 1)
@@ -77,7 +87,7 @@ func (d dayRange) contains(t time.Time) bool { return !t.Before(d.First) && !t.A
 func (h *history) setMetric(f task.Figure, baskets bool) {
 	if h.Metric != f.Key || h.Baskets != baskets {
 		h.Metric, h.Title, h.Periods, h.open = f.Key, f.Title, nil, nil
-		h.Points, h.Pending, h.Baskets = nil, point{}, baskets
+		h.Points, h.Pending, h.Baskets, h.Log = nil, point{}, baskets, logResults{}
 	}
 }
 
@@ -115,9 +125,6 @@ func (h history) all() []Period {
 	h.closeOpen()
 	return h.Periods
 }
-
-// settled returns the periods that may raise a quality alert.
-func (h history) settled() []Period { return h.all() }
 
 // drop removes the results of every day for which `drops` returns true.
 func (h *history) drop(drops func(day time.Time) bool) {

@@ -1,6 +1,7 @@
-// Package livemetrics computes daily metrics for the models that a node serves. It evaluates each
-// model only on rows that arrived after the model did, through feedback or imports. Those rows
-// cannot have been used to train or select the model. The package also checks new rows and
+// Package livemetrics computes daily metrics for the models that a node serves. It scores the
+// logged predictions against their outcomes (log*.go). Without those, and to compare local models, it
+// scores the rows that arrived after the model did, which cannot have trained or selected it.
+// The package also checks new rows and
 // prediction requests for drift from the release's training data.
 //
 //	w := livemetrics.Open(dir, box, deps)
@@ -11,6 +12,7 @@
 package livemetrics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -21,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/predictor"
@@ -29,6 +32,7 @@ import (
 	"choir.example/node/inference"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/recorder"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -50,6 +54,8 @@ const (
 type Deps struct {
 	Server    *inference.Server // if nil, the Monitor only reports saved results
 	Evaluator *acceptance.Evaluator
+	Recorder  *recorder.Recorder
+	Encode    func(*schemas.Schema, []schemas.Row) (int, error) // see inference.Deps
 	Now       func() time.Time
 	Log       *slog.Logger
 }
@@ -59,6 +65,7 @@ type Monitor struct {
 	Deps
 	file      sealedfile.File
 	interrupt atomic.Pointer[context.CancelFunc] // cancels the most recent Refresh
+	headers   map[string]cachedHeader            // by model; only for LogHeader
 
 	// The `measuring` lock is held while rows are read and evaluated. It also guards `states`. Code
 	// that needs both of the Monitor's locks must acquire `measuring` before `mu`.
@@ -76,10 +83,12 @@ type Monitor struct {
 type modelState struct {
 	layout    examples.OrderCache
 	rows      acceptance.TableVersion
+	logged    int // number of predictions that the recorder had logged
 	day       time.Time
 	notBefore time.Time // earliest time at which new rows trigger an evaluation
 
 	prior            prior
+	arrivals         blockArrivals
 	reference        reference
 	requestsCompared time.Time // when prediction requests were last checked for drift
 }
@@ -87,7 +96,8 @@ type modelState struct {
 // Open returns a Monitor and loads the saved results from dir.
 func Open(dir string, box *seal.Box, deps Deps) *Monitor {
 	w := &Monitor{Deps: deps, file: sealedfile.In(dir, file, box), states: map[string]*modelState{},
-		byModel: map[string]history{}, canaries: map[string]canaryBaskets{}}
+		byModel: map[string]history{}, canaries: map[string]canaryBaskets{},
+		headers: map[string]cachedHeader{}}
 	if err := w.file.ReadJSON(&w.byModel); err != nil {
 		w.Log.Warn("cannot read the saved live metrics; earlier days are lost",
 			"file", w.file.Path, "error", err)
@@ -162,7 +172,8 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 	if start.Before(l.notBefore) {
 		return
 	}
-	changed := l.rows != rows || !l.day.Equal(today)
+	logged := w.Recorder.Counts(name).Logged
+	changed := l.rows != rows || l.logged != logged || !l.day.Equal(today)
 	requested := start.Sub(l.requestsCompared) >= requestPollInterval && w.Server.WasAsked(name)
 	if !changed && !requested {
 		return
@@ -177,7 +188,7 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 		}
 	})
 	if ctx.Err() == nil {
-		l.rows, l.day = rows, today
+		l.rows, l.logged, l.day = rows, logged, today
 		l.notBefore = time.Now().Add(acceptance.RestFactor * max(time.Since(start)-freeDuration, 0))
 	}
 }
@@ -263,6 +274,7 @@ func (w *Monitor) update(ctx context.Context, name string) {
 		err = nil
 		w.updateHistory(name, func(h *history) {
 			h.syncImports(nil)
+			h.setLog(logResults{})
 			h.expire(w.Now(), h.Mark)
 		})
 	}
@@ -289,7 +301,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	g, err := w.newScorer(m, version)
+	g, err := w.newScorer(m, version, &w.stateOf(name).prior)
 	if err != nil {
 		return err
 	}
@@ -299,11 +311,14 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		h.Mark = last
 	}
 	if h.Release == 0 {
-		h.First = h.Mark
+		// After a move, the log may have outcomes that were reported, and releases that must not be.
+		h.First, h.ReportedUntil = h.Mark, h.Mark.Arrived
+		h.withhold(max(version, 1) - 1)
 	}
 	if h.Release != version {
 		h.Release, h.ReleaseMark = version, h.Mark
 		h.dropOtherColumns(m.Schema)
+		h.dropLateInputs(m.Schema)
 	}
 	h.setMetric(g.Task.Figures()[0], predictor.IsBaskets(m))
 	h.syncImports(imports)
@@ -313,6 +328,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		h.closeOpen()
 	}
 	h.expire(now, last)
+	logErr := w.measureLog(ctx, &g, rows, &h) // a damaged log must not stop the drift check
 	h.open = nil
 	today := dayOf(now)
 	for d := dayOf(time.Unix(h.Mark.Arrived, 0)); !d.After(today); d = d.Add(day) {
@@ -340,7 +356,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	}
 	err = w.compareRows(ctx, m, rows, &h, last)
 	w.replace(name, h)
-	return err
+	return cmp.Or(err, logErr)
 }
 
 func (w *Monitor) historyOf(name string) (h history, known bool) {

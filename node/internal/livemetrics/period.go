@@ -71,8 +71,8 @@ type scorer struct {
 	evaluator *acceptance.Evaluator
 }
 
-func (w *Monitor) newScorer(m *model.Model, version uint64) (g scorer, err error) {
-	g = scorer{release: m, version: version, evaluator: w.Evaluator, prior: &w.stateOf(m.Name).prior}
+func (w *Monitor) newScorer(m *model.Model, version uint64, p *prior) (g scorer, err error) {
+	g = scorer{release: m, version: version, evaluator: w.Evaluator, prior: p}
 	if predictor.IsBaskets(m) {
 		g.Task = task.ByKind(basket.Kind)
 		return g, nil
@@ -133,8 +133,7 @@ func (g *scorer) predictors() (all []scorecard.Predictor, reported, served int) 
 	return all, reported, served
 }
 
-// measureRows fills in the scores and cards of p. Only the cards count unlisted labels as misses:
-// the scores must stay comparable with earlier days, and rest on enough real outcomes.
+// measureRows fills in the scores and cards of p.
 func (g *scorer) measureRows(
 	ctx context.Context, from *examples.Reader, after examples.Mark, p Period,
 ) (Period, error) {
@@ -165,21 +164,35 @@ func (g *scorer) measureRows(
 	if err != nil {
 		return p, err
 	}
-	score := func(t task.Task, e model.Evaluation) livequality.Score {
-		return livequality.ScoreOf(t, &e).InGroups(groups.Count())
-	}
-	p.Shared, p.Local = score(g.Task, sheet.Evaluation(0)), score(alone.Task, localSheet.Evaluation(0))
-	if g.personal != nil {
-		p.Personal = score(g.Task, sheet.Evaluation(served))
-	}
-	sheet.AddMisses(unlisted)
+	p.setResults(g.Task, sheet, sheetLayout{served, reported, g.personal != nil, g.prior.offset != nil},
+		groups.Count(), unlisted)
+	p.Cards.RareClasses = scorecard.HasRareClasses(g.release.Schema.LabelColumn().Kind,
+		g.prior.known.Counts())
+	p.Local = livequality.ScoreOf(alone.Task, new(localSheet.Evaluation(0))).InGroups(groups.Count())
 	localSheet.AddMisses(unlisted)
-	p.reported = sharedCard{sheet.Card(reported), p.Shared.Rows, g.prior.offset != nil}
-	p.Cards = ownCards{Served: scorecard.NewLive(sheet.Card(served), p.Shared.Weight),
-		Shared:      sheet.Card(0).Model,
-		RareClasses: scorecard.HasRareClasses(g.release.Schema.LabelColumn().Kind, g.prior.known.Counts())}
 	if p.Local.Weight > 0 {
 		p.Cards.OverLocal = sheet.Against(served, localSheet)
 	}
 	return p, nil
+}
+
+// sheetLayout gives the positions of two variants of a sheet's first model, which is the shared one.
+type sheetLayout struct {
+	served, reported        int
+	personal, offsetRemoved bool
+}
+
+// setResults takes the scores and cards from a sheet. Only the cards count unlisted labels as misses:
+// the scores must stay comparable with earlier days, and rest on enough real outcomes.
+func (p *Period) setResults(
+	t task.Task, sheet *scorecard.Sheet, at sheetLayout, groups int, unlisted int64,
+) {
+	p.Shared = livequality.ScoreOf(t, new(sheet.Evaluation(0))).InGroups(groups)
+	if at.personal {
+		p.Personal = livequality.ScoreOf(t, new(sheet.Evaluation(at.served))).InGroups(groups)
+	}
+	sheet.AddMisses(unlisted)
+	p.reported = sharedCard{sheet.Card(at.reported), p.Shared.Rows, at.offsetRemoved}
+	p.Cards = ownCards{Served: scorecard.NewLive(sheet.Card(at.served), p.Shared.Weight),
+		Shared: sheet.Card(0).Model}
 }

@@ -20,14 +20,15 @@ type point struct {
 }
 
 // pendingWith adds the score of period p to the score that has not been reported yet (h.Pending),
-// and returns the total. It leaves out p in two cases:
+// and returns the total. It leaves out p in three cases:
 //
+//   - The points come from the prediction log.
 //   - The metrics of p's release must not be sent to the coordinators.
 //   - The metric is undefined on p's rows, for example because they all have the same class.
 //
 // Rows that are left out do not count towards the minimum for a report (livequality.MinRows).
 func (h *history) pendingWith(p Period) point {
-	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
+	if p.Shared.Weight == 0 || p.Release <= h.Withheld || h.Log.InUse {
 		return h.Pending
 	}
 	return point{p.Day, h.Pending.Score.Plus(p.Shared), p.Release, h.Pending.Card.plus(p.reported)}
@@ -60,6 +61,11 @@ func (h *history) addPoint() {
 		return
 	}
 	h.closeOpen()
+	h.ReportedUntil = h.Mark.Arrived
+	h.appendPoint(next)
+}
+
+func (h *history) appendPoint(next point) {
 	kept := h.Points[max(len(h.Points)-livequality.MaxPoints+1, 0):]
 	h.Points, h.Pending, h.LastPointDay = append(slices.Clip(kept), next), point{}, next.Day
 }
@@ -68,7 +74,9 @@ func (h *history) addPoint() {
 // check that the node may report information about its rows.
 func (w *Monitor) Condition(name string) *choirv1.ModelCondition {
 	h, _ := w.historyOf(name)
-	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric}
+	late := h.Log.Inputs.Late()
+	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric, Logged: h.Log.InUse,
+		LateInputs: late[:min(len(late), livequality.MaxDrifted)], StaleHistory: h.Log.Inputs.StaleHistory}
 	for i, f := range h.Points {
 		livequality.AddPoint(m, livequality.DayOf(f.Day), f.Score)
 		if h.Baskets {

@@ -23,11 +23,12 @@ type Quality struct {
 	// Columns holds the drift results of the last 30 days, oldest first.
 	Columns []Columns `json:"columns"`
 	// Newest holds the latest drift results for new rows and for requests, if they are recent.
-	Newest []Columns `json:"newest_columns"`
+	Newest []Columns  `json:"newest_columns"`
+	Log    *LogStatus `json:"log,omitempty"` // nil for a recommender
 }
 
-// Day holds the metrics for the rows that arrived on one day. The `Shared` field is the federated
-// model's metric. A metric is nil if it is undefined for those rows.
+// Day holds the metrics for one day's logged predictions or imported rows; see LogStatus.InUse.
+// The `Shared` field is the federated model's metric. A metric is nil if it is undefined for those rows.
 type Day struct {
 	Day     time.Time `json:"day"`     // start of the day in UTC
 	Release uint64    `json:"release"` // last release served on that day
@@ -38,6 +39,7 @@ type Day struct {
 	Personal *float64 `json:"personal,omitempty"`
 	// Baskets holds all metrics of a basket recommender. Rows then counts baskets.
 	Baskets *metricfmt.Baskets `json:"baskets,omitempty"`
+	Open    int64              `json:"open,omitempty"` // logged predictions without a final outcome
 }
 
 // Reports returns a report for each model that has results, sorted by name. If the node is running,
@@ -48,8 +50,10 @@ func (w *Monitor) Reports() (all []Quality) {
 	w.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(byModel)) {
 		h := byModel[name]
-		q := Quality{name, h.Title, h.Metric, h.days(), h.Columns, h.newestColumns(w.Now())}
-		if len(q.Days)+len(q.Columns) > 0 && (w.Server == nil || w.served(name) != nil) {
+		q := Quality{name, h.Title, h.Metric, h.days(), h.Columns, h.newestColumns(w.Now()),
+			w.logStatus(name, h)}
+		hasResults := len(q.Days)+len(q.Columns) > 0 || !q.Log.isEmpty()
+		if hasResults && (w.Server == nil || w.served(name) != nil) {
 			all = append(all, q)
 		}
 	}
@@ -59,12 +63,19 @@ func (w *Monitor) Reports() (all []Quality) {
 func (h history) days() (all []Day) {
 	periods := slices.SortedStableFunc(slices.Values(h.all()),
 		func(a, b Period) int { return a.Day.Compare(b.Day) })
+	open := map[int64]int64{}
+	if h.Log.InUse {
+		periods, _, _ = totals(h.Log.Periods)
+		for _, p := range h.Log.Periods {
+			open[p.Day.Unix()] += p.Open
+		}
+	}
 	var sum Period
 	for i, p := range periods {
 		sum = sum.plus(p)
 		if i+1 == len(periods) || !periods[i+1].Day.Equal(p.Day) {
 			all = append(all, Day{p.Day, p.Release, sum.Shared.Rows, sum.Shared.Value(h.Metric),
-				sum.Personal.Value(h.Metric), sum.Baskets.metrics()})
+				sum.Personal.Value(h.Metric), sum.Baskets.metrics(), open[p.Day.Unix()]})
 			sum = Period{}
 		}
 	}
@@ -73,9 +84,15 @@ func (h history) days() (all []Day) {
 
 // Lines formats the columns that have problems. If all is true, it includes every day and column.
 func (q Quality) Lines(all bool) (lines []string) {
+	for _, line := range q.Log.lines(len(q.Days) > 0, all) {
+		lines = append(lines, q.Model+": "+line)
+	}
 	if all && len(q.Days) > 0 {
-		lines = append(lines,
-			fmt.Sprintf("%s: live %s, by the day on which rows arrived:", q.Model, q.Figure))
+		which := "on which rows arrived"
+		if q.Log != nil && q.Log.InUse {
+			which = "of the prediction"
+		}
+		lines = append(lines, fmt.Sprintf("%s: live %s, by the day %s:", q.Model, q.Figure, which))
 		for _, d := range q.Days {
 			lines = append(lines, "  "+d.String())
 		}
@@ -96,6 +113,9 @@ func (d Day) String() string {
 	}
 	if d.Shared != nil && d.Personal != nil {
 		metrics += ", personal " + format.Metric(*d.Personal)
+	}
+	if d.Open > 0 {
+		metrics += fmt.Sprintf("; %.0f %% still open", 100*float64(d.Open)/float64(d.Open+d.Rows))
 	}
 	return fmt.Sprintf("%s, release %d, %s: %s", d.Day.Format(time.DateOnly), d.Release,
 		format.Count(d.Rows, "row"), metrics)

@@ -1,0 +1,90 @@
+package inference
+
+import (
+	"slices"
+
+	"choir.example/internal/data/history"
+	"choir.example/internal/data/predictionlog"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
+	"choir.example/node/internal/recorder"
+)
+
+// recording collects a request's predictions for the prediction log.
+type recording struct {
+	recorder.Served
+	scorer   scorecard.Scorer
+	answered int // number of entries that have their predictions
+}
+
+// startRecording copies the inputs of p, which must have their history features and their original
+// texts. It returns nil if the model's table has no prediction log.
+func (s *Server) startRecording(m *release, p *prediction) *recording {
+	if s.deps.Recorder == nil || len(p.rows) == 0 {
+		return nil
+	}
+	table, _ := s.deps.table(m.model.Schema) // a damaged table does not stop predictions
+	if table == nil || !schemas.LogsPredictions(table.Schema()) {
+		return nil
+	}
+	b := predictionlog.Batch{Model: m.model.Name, Release: m.version, Schema: m.model.Schema,
+		Table: table.Schema(), Entries: make([]predictionlog.Entry, len(p.rows))}
+	b.Rows = s.rowsForStore(p, b.Table)
+	if b.Rows == nil {
+		return nil
+	}
+	for i, row := range p.rows {
+		b.Entries[i] = predictionlog.Entry{At: p.at.Unix(), Inputs: slices.Clone(row)}
+	}
+	m.historyFeatures.record(b.Entries)
+	for k := range b.Schema.Columns {
+		if c := &b.Schema.Columns[k]; !predictionlog.Keeps(c) && !c.FromHistory {
+			from, to := b.Schema.Place(c.Name)
+			for i := range b.Entries {
+				clear(b.Entries[i].Inputs[from:to])
+			}
+		}
+	}
+	return &recording{Served: recorder.Served{Batch: b, By: m.model, To: table},
+		scorer: scorecard.Scorer{Stats: m.model.Statistics, Outputs: m.model.Network.Outputs()}}
+}
+
+// record moves the history features out of the entries' inputs, and adds the naive forecasts.
+func (h *historyFeatures) record(entries []predictionlog.Entry) {
+	if h == nil {
+		return
+	}
+	l := h.last.Load()
+	for i := range entries {
+		e := &entries[i]
+		e.History = slices.Clone(l.Features(e.Inputs))
+		l.Clear(e.Inputs)
+	}
+	if !scorecard.IsSeries(h.schema) {
+		return
+	}
+	// If the table cannot be read, the constant baseline takes the place of the forecasts.
+	_ = l.With(func(x *history.Index) {
+		for i := range entries {
+			entries[i].Naive = l.Naive(x, entries[i].Inputs).List()
+		}
+	})
+}
+
+// adjust records the federated model's outputs for the next rows. If `personal` is not nil, it then
+// applies that function and records the result too.
+func (r *recording) adjust(outputs []float32, personal func(outputs []float32)) {
+	width := r.scorer.Outputs
+	entries := r.Entries[r.answered:][:len(outputs)/width]
+	r.answered += len(entries)
+	for i := range entries {
+		entries[i].Shared = r.scorer.Answer(outputs[i*width:][:width])
+	}
+	if personal == nil {
+		return
+	}
+	personal(outputs)
+	for i := range entries {
+		entries[i].Personal = r.scorer.Answer(outputs[i*width:][:width])
+	}
+}

@@ -1,0 +1,137 @@
+package livemetrics
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	features "choir.example/internal/data/history"
+	"choir.example/internal/data/predictionlog"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
+)
+
+// loggedPeriod holds the scores of the predictions that one release made on one day. They are not
+// grouped by the day of the outcome, because each class has its own delay.
+type loggedPeriod struct {
+	Period
+	Open   int64 `json:"open"`
+	Closed int64 `json:"closed"`
+	// Known is the day on which the outcomes arrived, on average.
+	Known time.Time `json:"known,omitzero"`
+
+	source predictionlog.Period
+	newest int64 // the latest outcome.firstArrived
+}
+
+func (p loggedPeriod) isMostlyOpen() bool { return p.Open > p.Closed }
+
+// score scores those of a period's predictions whose outcomes `wanted` selects.
+func (j *joinedLog) score(of predictionlog.Period, wanted func(*outcome) bool) (loggedPeriod, error) {
+	p := loggedPeriod{Period: Period{Day: of.Day, Release: of.Release}, source: of}
+	release := j.schemaOf(of)
+	if release == nil {
+		return p, nil
+	}
+	sheet, err := j.newAnswerSheet(release)
+	if err = cmp.Or(err, j.pause()); err != nil {
+		return p, err
+	}
+	var arrivals int64
+	err = j.Each(of.Prefix(), func(h *predictionlog.Header, e *predictionlog.Entry) {
+		if o := j.outcomeOf(e.Key); o.arrived == 0 {
+			p.Open++
+		} else if wanted(o) {
+			p.Closed, p.newest = p.Closed+1, max(p.newest, o.firstArrived)
+			arrivals += max(o.firstArrived, o.predicted)
+			sheet.add(h, e, o)
+		}
+	})
+	if p.Closed > 0 {
+		p.Known = dayOf(time.Unix(arrivals/p.Closed, 0))
+		sheet.finish(&p.Period)
+	}
+	return p, err
+}
+
+// answerSheet scores logged predictions. Its rows hold the label, the shared and the served answer.
+type answerSheet struct {
+	scorecard.Scorer
+	toRelease *schemas.Terms // converts a label
+	series    bool
+
+	header   *predictionlog.Header // of the first entry
+	sheet    *scorecard.Sheet
+	models   []scorecard.Predictor
+	personal bool
+	unlisted int64
+
+	groups, clusters map[int32]int // number the period's own from 0
+	batch            scorecard.Batch
+	batchClusters    []int
+}
+
+// The positions in answerSheet.models, after the shared model.
+const servedAt, reportedAt = 1, 2
+
+func (j *joinedLog) newAnswerSheet(release *schemas.Schema) (*answerSheet, error) {
+	label := *release.LabelColumn()
+	if label.Kind == schemas.Numeric {
+		label.Min, label.Max, label.LongTail = j.low, j.high, label.LongTail && j.low >= 0
+	}
+	s, err := scorecard.ForAnswers(label)
+	if err != nil {
+		return nil, err
+	}
+	own := *j.table.Schema()
+	own.Columns = []schemas.Column{*own.LabelColumn()}
+	return &answerSheet{Scorer: s, toRelease: schemas.NewTerms(&own, s.Stats.Schema()),
+		series: scorecard.IsSeries(release), groups: map[int32]int{}, clusters: map[int32]int{}}, nil
+}
+
+func (a *answerSheet) add(h *predictionlog.Header, e *predictionlog.Entry, o *outcome) {
+	if a.sheet == nil {
+		a.header, a.sheet = h, a.NewRecordedSheet(h.Constant, a.series)
+		shared := a.Recorded(1)
+		a.models = []scorecard.Predictor{shared, a.Recorded(1 + a.Outputs), shared}
+		if len(h.Mean) > 0 {
+			a.models[reportedAt] = a.RemoveRecordedOffset(shared, h.Constant, h.Mean)
+		}
+	}
+	row := slices.Concat([]float64{0}, e.Shared, e.Served())
+	if !a.toRelease.Into(row[:1], schemas.Row{o.label}) {
+		a.unlisted++
+		return
+	}
+	a.personal = a.personal || len(e.Personal) > 0
+	numberIn(a.groups, o.group)
+	a.batch.Rows = append(a.batch.Rows, row)
+	a.batchClusters = append(a.batchClusters, numberIn(a.clusters, o.cluster))
+	if a.series {
+		a.batch.Naive = append(a.batch.Naive, features.NaiveFrom(e.Naive))
+	}
+	const batchValues = 1 << 14
+	if len(a.batch.Rows)*len(row) >= batchValues {
+		a.flush()
+	}
+}
+
+func numberIn(numbers map[int32]int, id int32) int {
+	if _, has := numbers[id]; !has {
+		numbers[id] = len(numbers)
+	}
+	return numbers[id]
+}
+
+func (a *answerSheet) flush() {
+	a.sheet.AddClustered(a.batch, a.batchClusters, a.models...)
+	a.batch, a.batchClusters = scorecard.Batch{}, nil
+}
+
+func (a *answerSheet) finish(p *Period) {
+	a.flush()
+	p.setResults(a.Task, a.sheet, sheetLayout{served: servedAt, reported: reportedAt,
+		personal: a.personal, offsetRemoved: len(a.header.Mean) > 0}, len(a.groups), a.unlisted)
+	p.Cards.RareClasses = scorecard.HasRareClasses(a.Stats.Schema().LabelColumn().Kind,
+		a.header.Constant)
+}
