@@ -17,7 +17,7 @@ var schemaKeys = []string{
 	"owner", "open", "key", "shape", "aliases", "zone", "keep", "encoder", "digest", "dim",
 	"oneOf", "filled", "duration", "since", "group", "inherit", "labelDelay",
 	"baskets", "quantity", "cancelled", "shareable", "testSplit", "splitBy",
-	"history", "number", "horizon", "step", "entity", "fromHistory",
+	"history", "number", "horizon", "step", "entity", "fromHistory", "logPredictions",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong
