@@ -31,6 +31,9 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 		about.Schema, about.Dialect = scoring.WithTableOptions(about.Schema,
 			table.Schema()), new(dialects.Dialect)
 		*about.Dialect, err = table.Dialect()
+		if own := table.Schema(); schemas.CanLogPredictions(own) {
+			about.Logs, about.Identifiers = own.LogPredictions, scoring.IdentifierColumns(own)
+		}
 	}
 	if err != nil {
 		s.fail(w, r, err)
@@ -122,6 +125,8 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 		return a, err
 	}
 	notes, cut := m.historyFeatures.complete(rows, s.deps.Now()), 0
+	p := s.identify(m, rows, q.Identifiers)
+	_ = p
 	for i := 0; i < len(rows) && vectors.NeedsEncoder(m.model.Schema); i++ {
 		scorer.Pause()
 		n, err := m.putVectors(rows[i : i+1])
@@ -151,4 +156,30 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 	a.Outputs = m.replies.add(a.Outputs)
 	s.deps.Metrics.predictions.WithLabelValues(m.model.Name).Add(float64(len(rows)))
 	return a, nil
+}
+
+// identify returns a batch as a prediction for the log. It has no rows if it must not be logged.
+func (s *Server) identify(m *release, rows []schemas.Row, ids scoring.Identifiers) prediction {
+	table, _ := s.deps.table(m.model.Schema) // a damaged table does not stop predictions
+	if len(ids) == 0 || table == nil {
+		return prediction{}
+	}
+	own := table.Schema()
+	if !schemas.LogsPredictions(own) {
+		return prediction{}
+	}
+	p := prediction{model: m.outline, rows: slices.Clone(rows), count: len(rows), at: s.deps.Now(),
+		extended: own, extendedRows: ids.Rows(own, len(rows))}
+	// rowsForStore would complete a key from the model's input, which may be clamped or filled in.
+	for _, name := range schemas.NewKeys(own).Columns() {
+		at, _ := own.Place(name)
+		from, to := m.model.Schema.Place(name)
+		for i, row := range p.extendedRows {
+			if from < to && math.IsNaN(row[at]) {
+				p.rows[i] = slices.Clone(p.rows[i])
+				copy(p.rows[i][from:to], row[at:])
+			}
+		}
+	}
+	return p
 }

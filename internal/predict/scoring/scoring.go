@@ -1,6 +1,6 @@
 // Package scoring implements batch prediction for the rows of a file. The choir predict command
 // reads the file into rows of the release's schema. It then either runs a Scorer itself or sends
-// the rows to a node (see EncodeRequest), which does not retain them.
+// the rows to a node (see EncodeRequest), which retains them only in its prediction log.
 package scoring
 
 import (
@@ -31,6 +31,10 @@ type Model struct {
 	// is no personal model.
 	Shared   string `json:"shared"`
 	Personal string `json:"personal"`
+	// Logs is true if the node's table has a prediction log. Identifiers describes the columns that
+	// such a log needs. It is set even if the log is off, because another shop's node may have one.
+	Logs        bool             `json:"logs,omitempty"`
+	Identifiers []schemas.Column `json:"identifiers,omitempty"`
 }
 
 // Describe returns a Model with the fields that can be filled in from m alone.
@@ -94,7 +98,7 @@ func MaxBatchRows(s *schemas.Schema) int {
 	return min(max(values/max(s.Values(), predictions), 1), maxRows)
 }
 
-// Request holds the prediction options that apply to every row of a file.
+// Request holds the prediction options for a batch of rows.
 type Request struct {
 	Model      string   `json:"model"` // the model that must be used: Model.Shared or Model.Personal
 	Items      int      `json:"items"`
@@ -102,6 +106,8 @@ type Request struct {
 	Exclude    []string `json:"exclude"`
 	Candidates []string `json:"candidates"`
 	OnlyNew    bool     `json:"only_new,omitempty"`
+	// Identifiers is empty if the batch must not be logged.
+	Identifiers Identifiers `json:"identifiers,omitempty"`
 }
 
 // Predictions holds the results for one batch.
@@ -110,6 +116,9 @@ type Predictions struct {
 	Strangers int      // number of rows whose customer has no known history
 	Cut       int      `json:",omitempty"` // number of texts that the encoder truncated
 	Notes     []string // warnings about the request
+	// These fields count the rows that the node logged, those that lack a key, and those that name
+	// neither an owner nor a stored key.
+	Logged, NoKey, NoOwner int `json:",omitempty"`
 }
 
 // Scorer computes predictions for batches of rows with one release.

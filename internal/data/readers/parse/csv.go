@@ -84,6 +84,7 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 	f.findDurations()
 	f.sniff()
 	f.setLayout()
+	f.identifiers = newIdentifierReader(&f.fields, t)
 	f.checker.Line = &t.Line
 	return f, nil
 }

@@ -259,6 +259,9 @@ func (f *tableReader) nextLine() (line int, texts []string, err error) {
 
 func (f *tableReader) fillLine() (line int, texts []string, err error) {
 	line, texts, err = f.table.Next()
+	if f.identifiers != nil && err == nil {
+		f.identifiers.readFields(texts)
+	}
 	h := f.inherits
 	if h == nil || errors.Is(err, io.EOF) {
 		return line, texts, err
@@ -292,6 +295,9 @@ func (f *LineReader) fillLine() ([]byte, error) {
 	text, err := f.NextRecord()
 	if sc := f.fields.config.scoring; sc != nil && err == nil {
 		sc.Cells = append(sc.Cells[:0], string(text))
+	}
+	if f.identifiers != nil && err == nil {
+		f.identifiers.readObject(text)
 	}
 	h := f.inherits
 	if h == nil || err != nil {

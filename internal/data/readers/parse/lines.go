@@ -38,6 +38,7 @@ func (p Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineRea
 	f := &LineReader{rowReader: newRowReader(name, s, p), r: text, limit: rowLimit(s),
 		array: openArray(text), image: s.ImageInput(), columnOf: make(map[string]int, len(s.Columns))}
 	f.checker.Line = &f.Line
+	f.identifiers = newIdentifierReader(&f.fields, nil)
 	for k := range s.Columns {
 		f.columnOf[s.Columns[k].Name] = k
 	}

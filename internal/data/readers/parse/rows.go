@@ -44,6 +44,8 @@ type rowReader struct {
 
 	ends     []endCell    // cells of the current row that are parsed last
 	inherits *inheritance // nil if no column inherits
+
+	identifiers *identifierReader // may be nil
 }
 
 func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {

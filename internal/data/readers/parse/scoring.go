@@ -35,6 +35,12 @@ type Scoring struct {
 	// Cells holds the raw cells of the current row, or a single line of JSON. It may be longer or
 	// shorter than Header. The slice is reused for the next row.
 	Cells []string
+
+	// Identifiers lists columns of the node's table to read in addition to the model's inputs. IDs
+	// holds their values in the current valid row, as text that needs no format options. An absent
+	// or unreadable value is "". The slice is reused for the next row.
+	Identifiers []schemas.Column
+	IDs         []string
 }
 
 // scoringState is the parser's state during batch prediction.

@@ -27,10 +27,11 @@ import (
 type batch struct {
 	layout dialects.Layout
 	rows   []predictionfile.Row
-	values []schemas.Row // parsed values of the valid rows
-	nodes  []string      // node of each valid row, if there is a router
-	cells  []string      // raw cells of all rows
-	bytes  int           // memory that the cells use, in bytes
+	values []schemas.Row       // parsed values of the valid rows
+	ids    scoring.Identifiers // of the valid rows
+	nodes  []string            // node of each valid row, if there is a router
+	cells  []string            // raw cells of all rows
+	bytes  int                 // memory that the cells use, in bytes
 }
 
 const (
@@ -73,6 +74,9 @@ func newBatcher(t *cli.Terminal, path string, s *scorer) *batcher {
 		maxRows: scoring.MaxBatchRows(s.Schema), batches: make(chan batch, 1)}
 	if path == "-" {
 		b.name = "standard input"
+	}
+	if s.Logs || s.router != nil {
+		b.file.Identifiers, b.next.ids = s.Identifiers, scoring.Identifiers{}
 	}
 	if !s.Refuses {
 		b.file.Unknown = func(column, why, taken string) {
@@ -131,6 +135,10 @@ func (b *batcher) addValidRow(line int, row schemas.Row) error {
 		b.unknownValues[at].rows++
 	}
 	b.next.values = append(b.next.values, row)
+	for k, id := range b.file.IDs {
+		name := b.file.Identifiers[k].Name
+		b.next.ids[name] = append(b.next.ids[name], id)
+	}
 	return b.add("")
 }
 
@@ -170,7 +178,7 @@ func (b *batcher) add(reason string) error {
 func (b *batcher) send() error {
 	full := b.next
 	full.layout = b.file.Layout
-	b.next = batch{rows: make([]predictionfile.Row, 0, len(full.rows)),
+	b.next = batch{rows: make([]predictionfile.Row, 0, len(full.rows)), ids: scoring.Identifiers{},
 		values: make([]schemas.Row, 0, len(full.rows)), cells: make([]string, 0, len(full.cells))}
 	if b.countsRows {
 		b.meter.Count(int64(b.rows), 0, "rows")

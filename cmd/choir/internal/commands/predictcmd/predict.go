@@ -33,6 +33,7 @@ type Command struct {
 	Name       string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
 	Reasons    bool     `help:"Also list the inputs that contributed most to the prediction."`
 	Shared     bool     `help:"Use the federated model, even if the node has a personal model."`
+	NoLog      bool     `help:"Keep a data file out of the node's prediction log. Use it for what-if rows, because only the first prediction for a key is logged."`
 	Items      int      `short:"k" default:"10" help:"Number of items to recommend." group:"Recommendations:"`
 	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM" group:"Recommendations:"`
@@ -54,8 +55,8 @@ func (Command) Help() string {
 the label column. The output contains the file's rows and columns, followed by the predictions. It
 is CSV, or JSON Lines for a JSON input file or with -o json. An invalid row stays in the output,
 with the reason in the column "error". The exit code is 1 if there are more invalid rows than
---skip-bad allows. The node does not store these predictions; their outcomes arrive with the next
-import.
+--skip-bad allows. If the table's schema has logPredictions: true, the node logs the first
+prediction for each key, and scores it when an import brings the outcome.
 
 With KEY=VALUE arguments, the command makes one prediction: choir predict purchase pages=12
 weekend=true. Keep the prediction's id for choir feedback. For an image model, pass the path of a
@@ -108,6 +109,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 			"pass the file: choir predict MODEL FILE")
 	case c.isModelFile():
 		return c.predictFromFile(t)
+	case c.NoLog:
+		return usererr.Usage("--no-log applies only to a data file",
+			"to keep a single prediction out of the log, omit its key")
 	}
 	s, err := c.awaitModel(ctx, t)
 	if err != nil {

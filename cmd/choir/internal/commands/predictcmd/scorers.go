@@ -30,7 +30,7 @@ type scorer struct {
 	// customer's history.
 	unknownOwnerNote string
 	removeInputHint  string // says how to retrain the model without an input
-	score            func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
+	score            func(ctx context.Context, b batch) (scoring.Predictions, error)
 	checkSkew        func(ctx context.Context, sample skew.Sample) ([]skew.Finding, error)
 	router           *shopRouter // nil if this scorer can score any row
 }
@@ -73,7 +73,8 @@ func (c *Command) fileScorer() (*scorer, error) {
 	// Discard the text encoders' progress output, because the progress of reading the file is
 	// already shown.
 	quiet := &cli.Terminal{Err: io.Discard}
-	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
+	s.score = func(ctx context.Context, b batch) (scoring.Predictions, error) {
+		rows := b.values
 		cut, err := files.Put(ctx, quiet, m.Schema, rows)
 		if err != nil {
 			return scoring.Predictions{}, err
@@ -111,15 +112,19 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 	if s.Schema == nil || s.Schema.Validate() != nil {
 		return nil, errors.New("the node did not return a valid schema")
 	}
+	s.Logs = s.Logs && !c.NoLog
 	q, kind := c.scoringOptions(), "federated"
 	q.Model = s.Shared
 	if s.Personal != "" && !c.Shared {
 		q.Model, kind = s.Personal, "personal"
 	}
 	s.source = fmt.Sprintf("model %s, release %d, %s, %s", s.Name, s.Version, s.Variant, kind)
-	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
+	s.score = func(ctx context.Context, b batch) (scoring.Predictions, error) {
+		if s.Logs {
+			q.Identifiers = b.ids
+		}
 		var reply []byte
-		request := scoring.EncodeRequest(q, rows)
+		request := scoring.EncodeRequest(q, b.values)
 		err := c.withRetry(ctx, t, func(node *predictionClient) (err error) {
 			reply, err = node.send(ctx, http.MethodPost, path+"/scores", "application/octet-stream",
 				request)
@@ -128,7 +133,7 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 		if err != nil {
 			return scoring.Predictions{}, err
 		}
-		return scoring.DecodePredictions(reply, len(rows))
+		return scoring.DecodePredictions(reply, len(b.values))
 	}
 	s.checkSkew = func(ctx context.Context, sample skew.Sample) ([]skew.Finding, error) {
 		return c.node.checkSkew(ctx, path, s.Shared, sample)

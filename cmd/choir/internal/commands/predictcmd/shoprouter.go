@@ -9,7 +9,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/usererr"
 	"choir.example/model/task"
@@ -112,19 +111,16 @@ func (r *shopRouter) assign(node string, values []string) {
 // scoreBatch returns the predictions for a batch's valid rows, in their order.
 func (s *scorer) scoreBatch(ctx context.Context, b batch) (scoring.Predictions, error) {
 	if s.router == nil {
-		return s.score(ctx, b.values)
+		return s.score(ctx, b)
 	}
-	all, err := s.score(ctx, nil) // the outputs' names and widths
+	all, err := s.score(ctx, batch{}) // the outputs' names and widths
 	if err != nil {
 		return all, err
 	}
-	rows, outputs := map[string][]schemas.Row{}, map[string][]task.Tensor{}
-	for i, node := range b.nodes {
-		rows[node] = append(rows[node], b.values[i])
-	}
+	outputs := map[string][]task.Tensor{}
 	for _, node := range b.nodes {
 		if outputs[node] == nil {
-			if outputs[node], err = s.scoreOn(ctx, node, rows[node], &all); err != nil {
+			if outputs[node], err = s.scoreOn(ctx, node, b.partFor(node), &all); err != nil {
 				return all, fmt.Errorf("node %s: %w", node, err)
 			}
 		}
@@ -135,9 +131,23 @@ func (s *scorer) scoreBatch(ctx context.Context, b batch) (scoring.Predictions, 
 	return all, nil
 }
 
+// partFor returns the values and identifiers of one node's rows.
+func (b batch) partFor(node string) batch {
+	part := batch{ids: scoring.Identifiers{}}
+	for i, own := range b.nodes {
+		if own == node {
+			part.values = append(part.values, b.values[i])
+			for name, texts := range b.ids {
+				part.ids[name] = append(part.ids[name], texts[i])
+			}
+		}
+	}
+	return part
+}
+
 // scoreOn returns a node's outputs for rows of s.Schema, and adds its warnings to `all`.
 func (s *scorer) scoreOn(
-	ctx context.Context, node string, rows []schemas.Row, all *scoring.Predictions,
+	ctx context.Context, node string, rows batch, all *scoring.Predictions,
 ) (_ []task.Tensor, err error) {
 	r := s.router
 	if r.scorers[node] == nil {
@@ -166,6 +176,7 @@ func (s *scorer) scoreOn(
 		all.Notes = append(all.Notes, "node "+node+": "+note)
 	}
 	all.Cut, all.Strangers = all.Cut+a.Cut, all.Strangers+a.Strangers
+	addLogCounts(all, a)
 	return a.Outputs, nil
 }
 

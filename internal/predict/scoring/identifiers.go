@@ -1,0 +1,50 @@
+package scoring
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/data/growth"
+	"choir.example/internal/data/schemas"
+)
+
+// Identifiers tells a node which row of a batch is which. It maps a column's name to one text per
+// row, which is empty if the value is missing. Rows cannot carry these values, because a release
+// lacks some of the columns, and clamps or replaces values in others.
+type Identifiers map[string][]string
+
+// IdentifierColumns returns a table's key, owner, group and time columns for Model.Identifiers.
+// They have no lists and ranges, because those may come from rows.
+func IdentifierColumns(table *schemas.Schema) (columns []schemas.Column) {
+	for _, c := range table.Columns {
+		if c.Key || c.Owner || c.Group || c.Kind == schemas.Time {
+			c.Hashed = schemas.Named(&c) // the ids remain strings without their list
+			c.Inherit = c.Inherit || c.Owner && !c.Group && schemas.Inherits(table)
+			c.Categories, c.Min, c.Max, c.LongTail = nil, 0, 0, false
+			columns = append(columns, c)
+		}
+	}
+	return columns
+}
+
+// Rows returns n rows of a table's schema that hold only the identifiers. A number may be outside
+// its column's range. A value is missing if it is invalid, or if the table does not list it yet.
+func (ids Identifiers) Rows(table *schemas.Schema, n int) []schemas.Row {
+	width, growing := table.Values(), *table
+	rows := slices.Collect(slices.Chunk(slices.Repeat(schemas.Row{math.NaN()}, n*width), width))
+	growing.Grow = true
+	g := growth.New(&growing)
+	for _, c := range IdentifierColumns(table) {
+		k, texts := schemas.ColumnIndex(table, c.Name), ids[c.Name]
+		from, to := table.Place(c.Name)
+		value := make([]float64, to-from)
+		for i := 0; len(texts) == n && i < n; i++ {
+			err := growth.ReadValue(g, k, texts[i], value)
+			if err == nil && !(growth.Lists(g, k) && growth.Pending(g)) {
+				copy(rows[i][from:], value)
+			}
+			growth.Rollback(g)
+		}
+	}
+	return rows
+}
