@@ -34,7 +34,8 @@ type orderShop struct {
 }
 
 const orderColumns = `"name":"orders","unit":"row","label":"y","grow":true,"logPredictions":true,
-	"columns":[{"name":"id","key":true},{"name":"customer","owner":true},{"name":"at","kind":"time"},
+	"columns":[{"name":"id","kind":"key","key":true},{"name":"at","kind":"time"},
+	{"name":"customer","kind":"id","hashed":true,"owner":true,"min":1,"max":1e15},
 	{"name":"price","kind":"numeric","max":99},{"name":"promotion","kind":"boolean"},
 	{"name":"y","kind":"boolean"}]`
 
@@ -228,7 +229,7 @@ func TestOnlySharedLoggedPredictionsAreReported(t *testing.T) {
 			served.Entries = append(served.Entries, predictionlog.Entry{At: time.Now().Unix(),
 				Inputs: row[2:], Shared: []float64{.2}, Personal: row[len(row)-1:]})
 		}
-		s.recorder.Write(t.Context(), served)
+		s.recorder.Write(served)
 		s.close(0, 200, nil)
 		h, c := s.live.Headline("y"), s.live.Condition("y")
 		if h.Served != 1 || c.Values[0] != .5 || c.Cards[0].First[0] != .5 {

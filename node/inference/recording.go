@@ -88,3 +88,13 @@ func (r *recording) adjust(outputs []float32, personal func(outputs []float32)) 
 		entries[i].Personal = r.scorer.Answer(outputs[i*width:][:width])
 	}
 }
+
+// adjustRows is adjust for a scoring.Scorer.
+func (r *recording) adjustRows(personal func([]schemas.Row, []float32)) func([]schemas.Row, []float32) {
+	if personal == nil {
+		return func(_ []schemas.Row, outputs []float32) { r.adjust(outputs, nil) }
+	}
+	return func(rows []schemas.Row, outputs []float32) {
+		r.adjust(outputs, func(outputs []float32) { personal(rows, outputs) })
+	}
+}

@@ -125,8 +125,10 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 		return a, err
 	}
 	notes, cut := m.historyFeatures.complete(rows, s.deps.Now()), 0
-	p := s.identify(m, rows, q.Identifiers)
-	_ = p
+	logged := s.startRecording(m, new(s.identify(m, rows, q.Identifiers)))
+	if logged != nil {
+		scorer.Adjust = logged.adjustRows(scorer.Adjust)
+	}
 	for i := 0; i < len(rows) && vectors.NeedsEncoder(m.model.Schema); i++ {
 		scorer.Pause()
 		n, err := m.putVectors(rows[i : i+1])
@@ -147,6 +149,13 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 		return a, newRequestError(failedOutputs, err)
 	} else if err != nil {
 		return a, err
+	}
+	if logged != nil {
+		c := s.deps.Recorder.Write(&logged.Served)
+		a.Logged, a.NoKey, a.NoOwner = c.Logged, c.NoKey, c.NoOwner
+		if c.Lost > 0 {
+			a.Notes = append(a.Notes, "the node could not write its prediction log; see choir node status")
+		}
 	}
 	byOwner := map[string]int{}
 	warnings.AddCounts(byOwner)

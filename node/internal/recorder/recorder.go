@@ -114,12 +114,12 @@ func signal(c chan struct{}) {
 
 // Write is Add for a batch of a file. It waits for the table, so that no prediction is lost however
 // fast they come.
-func (r *Recorder) Write(ctx context.Context, s *Served) predictionlog.Counts {
+func (r *Recorder) Write(s *Served) predictionlog.Counts {
 	s.asOf = s.To.Snapshot()
 	r.Flush()
 	r.writing.Lock()
 	defer r.writing.Unlock()
-	return r.write(ctx, []*Served{s})
+	return r.write([]*Served{s})
 }
 
 // Flush writes the queued predictions.
@@ -140,12 +140,12 @@ func (r *Recorder) Flush() {
 		byTarget[to] = append(byTarget[to], s)
 	}
 	for _, all := range byTarget {
-		r.write(context.Background(), all)
+		r.write(all)
 	}
 }
 
 // write stores predictions of one model in one transaction.
-func (r *Recorder) write(ctx context.Context, all []*Served) predictionlog.Counts {
+func (r *Recorder) write(all []*Served) predictionlog.Counts {
 	var batches []*predictionlog.Batch
 	var asOf []*store.Snapshot
 	entries := 0
@@ -154,7 +154,7 @@ func (r *Recorder) write(ctx context.Context, all []*Served) predictionlog.Count
 		s.Header, entries = r.header(s.By), entries+len(s.Entries)
 		batches, asOf = append(batches, &s.Batch), append(asOf, s.asOf)
 	}
-	counts, err := all[0].To.LogPredictions(ctx, batches, asOf)
+	counts, err := all[0].To.LogPredictions(context.Background(), batches, asOf)
 	if err != nil {
 		counts = predictionlog.Counts{Lost: entries}
 		if !r.failing {
