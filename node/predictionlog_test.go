@@ -276,10 +276,10 @@ func TestLogOutlastsTheLabelDelay(t *testing.T) {
 }
 
 func TestStaleHistoryIsNoLateInput(t *testing.T) {
-	withOrderShop(t, `"history":{"by":["customer"]},`, func(t *testing.T, s *orderShop) {
+	withOrderShop(t, `"labelDelay":"1h","history":{"by":["customer"]},`, func(t *testing.T, s *orderShop) {
 		s.serveWeight(s.table.Schema().WithoutKeys(), 2, "customer_mean_all", 2)
-		s.predict(0, 600)
-		s.close(0, 600, nil)
+		s.predict(4000, 4600)
+		s.close(0, 9000, nil)
 		if c := s.live.Condition("y"); !c.StaleHistory || c.LateInputs != nil {
 			t.Error(c)
 		}
