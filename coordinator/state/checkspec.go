@@ -91,6 +91,9 @@ func checkTask(s *choirv1.JobSpec) error {
 	if schema.NoCustomers {
 		return errors.New("noCustomers belongs to a table's schema; remove it from the job's schema")
 	}
+	if schema.LogPredictions {
+		return errors.New("logPredictions belongs to a table's schema; remove it from the job's schema")
+	}
 	if schema.Grow || slices.ContainsFunc(schema.Columns,
 		func(c schemas.Column) bool { return c.Aliases != nil }) {
 		return fieldError(s, "schema",

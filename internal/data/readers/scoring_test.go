@@ -53,3 +53,20 @@ func TestAParserWithoutDecoderRefusesTypedFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestScoringReadsIdentifiersOfTypedFiles(t *testing.T) {
+	s := datatest.SchemaOf(t, orderSchema)
+	s.Columns, s.Ignore = s.Columns[1:], []string{"id"}
+	for _, name := range []string{"orders-pandas.parquet", "orders-pandas.xlsx"} {
+		file := readers.Scoring{Identifiers: []schemas.Column{{Name: "id", Kind: schemas.Key}}}
+		var ids []string
+		_, err := readers.Format("").ReadForScoring(bytes.NewReader(sample(t, name)), name, s,
+			readers.CSV{}, &file, func(int, schemas.Row) error {
+				ids = append(ids, file.IDs...)
+				return nil
+			})
+		if err != nil || !slices.Equal(ids[:2], []string{"1234567890123456789", "1234567890123455788"}) {
+			t.Errorf("%s: %v, %v", name, ids, err)
+		}
+	}
+}

@@ -19,6 +19,8 @@ type Settings struct {
 	Grow      bool `json:"grow,omitempty"`
 	FoldWidth bool `json:"foldWidth,omitempty"`
 	TestSplit bool `json:"testSplit,omitempty"`
+	// LogPredictions is only for invitations, whose terms disclose it. Nodes ignore it in an offer.
+	LogPredictions bool `json:"logPredictions,omitempty"`
 	// Omitted holds the key columns that the job's schema lacks entirely.
 	Omitted []schemas.Column `json:"omitted,omitempty"`
 	// Key, Shareable and Aliases describe the other columns, by name.
@@ -35,7 +37,7 @@ type Settings struct {
 // Of returns the settings of a table's schema.
 func Of(table *schemas.Schema) Settings {
 	s := Settings{Grow: table.Grow, FoldWidth: table.FoldWidth, TestSplit: table.TestSplit,
-		Aliases: map[string][]string{}}
+		LogPredictions: table.LogPredictions, Aliases: map[string][]string{}}
 	for _, c := range table.Columns {
 		if schemas.IsOnlyKey(&c) {
 			s.Omitted = append(s.Omitted, c)
@@ -84,6 +86,7 @@ func (s Settings) Table(job *schemas.Schema) (*schemas.Schema, error) {
 		c.Key, c.Shareable = slices.Contains(s.Key, c.Name), slices.Contains(s.Shareable, c.Name)
 		c.Aliases, c.Digest, c.Dim = s.Aliases[c.Name], "", 0
 	}
+	table.LogPredictions = s.LogPredictions && table.Keyed()
 	return schemas.ParseSchema(table.Encode())
 }
 

@@ -107,6 +107,7 @@ func parse(o *choirv1.TableOffer) (job, table *schemas.Schema, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	settings.LogPredictions = false // only a table's owner may turn the log on
 	table, err = settings.Table(job)
 	return job, table, err
 }

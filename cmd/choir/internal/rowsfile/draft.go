@@ -61,6 +61,7 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 	if needed := readFlags(d.How); needed != readFlags(how) && needed != "" {
 		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)
 	}
+	d.Schema.LogPredictions = schemas.CanLogPredictions(d.Schema)
 	text, err := draftText(d, filepath.Base(path))
 	return &Drafted{d, text, flags.withDetected(from.Format, d.How)}, err
 }
@@ -186,6 +187,10 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	}
 	if s.TestSplit {
 		w.line("testSplit: ", true, "reserve some rows for choir node compare")
+	}
+	if s.LogPredictions {
+		w.line("logPredictions: ", true, "keep each key's first prediction and its inputs on the node, "+
+			"to score it against the outcome")
 	}
 	if s.Image != nil {
 		w.line("image: ", s.Image, "")

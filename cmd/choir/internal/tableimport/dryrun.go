@@ -36,7 +36,9 @@ func (d dryRunData) WithTable(name string) localnode.Data {
 }
 
 func (d dryRunData) SetSchema(_ context.Context, schema *schemas.Schema) error {
-	*d.pending = pendingSchema{d.Data, cmp.Or(d.table, schema.Name), schema}
+	own := *schema
+	own.LogPredictions = false // does not affect an import, and an older node would reject it
+	*d.pending = pendingSchema{d.Data, cmp.Or(d.table, schema.Name), &own}
 	return nil
 }
 

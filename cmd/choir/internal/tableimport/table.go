@@ -20,7 +20,8 @@ import (
 type TableFlag struct {
 	Table string `help:"The table to use. Required if the node has several tables, unless a schema or an imported file's columns identify it." placeholder:"NAME"`
 
-	// MayShare lets a schema that only widens a table also mark its existing columns as shareable.
+	// MayShare lets a schema that only widens a table also mark its existing columns as shareable,
+	// and turn its prediction log on or off.
 	MayShare bool `kong:"-"`
 }
 
@@ -73,7 +74,7 @@ func (f TableFlag) setSchema(
 	}
 	name := cmp.Or(f.Table, schema.Name)
 	var read []string
-	noCustomers := false
+	noCustomers, logged := false, false
 	if hasTable(all, name) {
 		table := h
 		// Select the table by name only if there are several. A node that runs an older version of
@@ -89,7 +90,7 @@ func (f TableFlag) setSchema(
 			read = ignoredButStored(held, schema)
 		}
 		// A routine import or a new invitation must not undo the owner's declaration.
-		noCustomers = held.NoCustomers
+		noCustomers, logged = held.NoCustomers, schemas.LogsPredictions(held)
 		if widen && noCustomers && schemas.CustomerColumn(schema) == "" {
 			schema.NoCustomers = true
 		}
@@ -103,12 +104,15 @@ func (f TableFlag) setSchema(
 				"cannot be ignored",
 				name, read[0]), ignoreHint)
 		}
+		if err == nil && widen && !f.MayShare {
+			schema, err = keepLogSetting(ctx, t.Err, table, schema, held.LogPredictions, hasRows(all, name))
+		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	schema = zoneFor(t.Err, all, name, schema)
-	if err := h.SetSchema(ctx, schema); errors.Is(err, store.ErrWhichTable) {
+	if err := sendSchema(ctx, t.Err, h, schema); errors.Is(err, store.ErrWhichTable) {
 		return nil, usererr.WithHint(err, fmt.Sprintf(
 			"to add rows to the existing table, select it with --table; to create a new table, use "+
 				"--table %s", schema.Name))
@@ -116,6 +120,9 @@ func (f TableFlag) setSchema(
 		return nil, err
 	}
 	reportNoCustomers(t.Err, name, noCustomers, schema.NoCustomers)
+	if hasTable(all, name) {
+		reportLogSetting(t.Err, name, logged, schemas.LogsPredictions(schema))
+	}
 	for _, column := range read {
 		fmt.Fprintf(t.Err, "warning: table %s still reads column %s, which the schema ignores; %s\n",
 			name, column, ignoreHint)

@@ -158,6 +158,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if schema.NoCustomers {
 		fmt.Fprintln(t.Out, "noCustomers: true; erasures skip this table")
 	}
+	if schemas.LogsPredictions(schema) {
+		fmt.Fprintln(t.Out, "logPredictions: true; the node keeps each key's first prediction")
+	}
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+
 			"imported")

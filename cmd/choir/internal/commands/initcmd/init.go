@@ -74,7 +74,7 @@ func (c *Command) Run(t *cli.Terminal) error {
 	if err := rowsfile.CheckLabelListed(schema); err != nil {
 		return err
 	}
-	schema.TestSplit = true
+	schema.TestSplit, schema.LogPredictions = true, schemas.CanLogPredictions(schema)
 	warnings = append(warnings, c.draftWarnings(schema)...)
 	j := jobPlan{schema: schema, parties: cmp.Or(c.Parties, len(drafts)), plain: c.Plain,
 		purpose: cmp.Or(c.Purpose, "to predict "+schema.Label)}

@@ -32,6 +32,9 @@ type invitedJob struct {
 	Schema  string           `json:"schema"` // contents of the table's schema file
 	Dialect dialects.Dialect `json:"spelling"`
 	Terms   *terms           `json:"terms,omitempty"` // nil in invitations from earlier versions
+	// LogPredictions is a key of Schema. It is sent separately, because earlier versions would reject
+	// the schema.
+	LogPredictions bool `json:"log_predictions,omitempty"`
 }
 
 func (inv invitation) jobs() []invitedJob {
@@ -45,13 +48,24 @@ func (j invitedJob) table() (*schemas.Schema, error) {
 		return nil, err
 	}
 	s.Complete()
+	s.LogPredictions = s.LogPredictions || j.LogPredictions
 	return s, s.Validate()
 }
 
-// dropNoCustomers removes noCustomers from the schema, because only a table's owner may declare it.
-func (j *invitedJob) dropNoCustomers() error {
+// setTable stores the job's schema without its comments, which may quote values from rows.
+func (j *invitedJob) setTable(table schemas.Schema, devices bool) error {
+	j.LogPredictions = schemas.LogsPredictions(&table) && !devices
+	table.LogPredictions, table.NoCustomers = false, false
+	text, err := rowsfile.SchemaText(&table)
+	j.Schema = string(text)
+	return err
+}
+
+// prepareSchema makes j.Schema the file that the node applies. It adds logPredictions, and removes
+// noCustomers, which only a table's owner may declare.
+func (j *invitedJob) prepareSchema() error {
 	table, err := j.table()
-	if err != nil || !table.NoCustomers {
+	if err != nil || !table.NoCustomers && !j.LogPredictions {
 		return err
 	}
 	table.NoCustomers = false

@@ -56,7 +56,6 @@ func describeInvitedJob(
 	if j.Update.GetWaits() != "" { // for example for an approval, so it may never take effect
 		j.PendingSpec = nil
 	}
-	var text []byte
 	table, err := f.TableSchema(ctx, j)
 	switch {
 	case err != nil:
@@ -64,12 +63,8 @@ func describeInvitedJob(
 		err = usererr.WithHint(fmt.Errorf("job %s has no schema", j.Name),
 			"add its nodes with choir token create")
 	case len(j.TableSettings) > 0:
-		text, err = rowsfile.SchemaText(table)
 	case schemaFile != "":
-		// The file's comments may quote values from rows.
-		if table, err = rowsfile.ReadTableSchema(schemaFile); err == nil {
-			text, err = rowsfile.SchemaText(table)
-		}
+		table, err = rowsfile.ReadTableSchema(schemaFile)
 	default:
 		err = usererr.WithHint(fmt.Errorf("the coordinators do not know the key and other table "+
 			"settings of job %s", j.Name), "upgrade all coordinators, and run choir job update "+j.Name+
@@ -83,8 +78,8 @@ func describeInvitedJob(
 	if err != nil {
 		return out, err
 	}
-	out = invitedJob{Job: j.Name, Model: spec.Model, Schema: string(text),
+	out = invitedJob{Job: j.Name, Model: spec.Model,
 		Terms: &terms{spec.Purpose, settings.Privacy, spec.MinimumCohort}}
-	err = out.dropNoCustomers()
+	err = out.setTable(*table, jobspec.Declare(spec).Devices)
 	return out, err
 }

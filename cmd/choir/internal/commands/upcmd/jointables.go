@@ -35,7 +35,7 @@ const importedFile = "joined-files"
 func (c *JoinCommand) fillTables(ctx context.Context, m *member) error {
 	flag := localnode.Flag{Config: m.configPath()}
 	for i, j := range m.jobs() {
-		if err := j.dropNoCustomers(); err != nil {
+		if err := j.prepareSchema(); err != nil {
 			return err
 		}
 		name := invitedSchemaFile

@@ -57,6 +57,24 @@ func (t *terms) describeReleases(table *schemas.Schema) []string {
 	return lines
 }
 
+// describeLog discloses the prediction log of the job's table, if it has one.
+func (j invitedJob) describeLog(table *schemas.Schema) []string {
+	if !schemas.LogsPredictions(table) {
+		return nil
+	}
+	lines := []string{"inputs and predictions are kept sealed on this node, for 90 days plus any " +
+		"label delay", "anyone who may predict can fill the log"}
+	if slices.ContainsFunc(table.Columns, func(c schemas.Column) bool { return c.Owner }) {
+		lines = append(lines, "only requests that name an owner or a stored key are logged")
+	}
+	if j.ownPolicy() == (node.Policy{}) {
+		lines = append(lines, "the coordinators may learn the names of inputs that change after a "+
+			"prediction")
+	}
+	return append(lines, "to turn it off, remove logPredictions from a copy of the job's "+
+		invitedSchemaFile+" and run choir data schema FILE")
+}
+
 // policy returns the strictest policy that allows all of the invitation's jobs. If they have no
 // protection in common, the result is zero, so that the node keeps reporting its live metrics.
 func (inv invitation) policy() (p node.Policy) {
@@ -125,6 +143,8 @@ type jobStatement struct {
 
 	Derived  []derivation `json:"derived"`
 	Releases []string     `json:"releases"` // what other parties learn from releases
+
+	PredictionLog []string `json:"prediction_log,omitempty"`
 }
 
 // statement derives what the owner reads from what the node applies, so the two cannot differ.
@@ -137,6 +157,7 @@ func (inv invitation) statement() (statement, error) {
 		}
 		s := jobStatement{Job: j.Job, Label: table.Label, OtherColumns: []string{},
 			Shareable: []string{}, Derived: derivations(table), Releases: j.Terms.describeReleases(table)}
+		s.PredictionLog = j.describeLog(table)
 		if j.Terms != nil {
 			s.Purpose, s.MinimumCohort = j.Terms.Purpose, j.Terms.MinimumCohort
 			s.Protection = j.Terms.describeProtection()
@@ -176,6 +197,9 @@ func (s statement) String() string {
 		if len(j.Shareable) > 0 {
 			line("shareable", strings.Join(j.Shareable, ", ")+" (frequent new values are sent to the "+
 				"coordinators, and cannot be erased from their log)")
+		}
+		for _, text := range j.PredictionLog {
+			line("prediction log", text)
 		}
 		for _, text := range j.Releases {
 			line("releases", text)

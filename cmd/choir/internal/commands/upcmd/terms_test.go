@@ -69,3 +69,29 @@ func TestLaterJoinsAddPinsButNeverWeakenThePolicy(t *testing.T) {
 		t.Errorf("printed %q", &said)
 	}
 }
+
+func TestTermsDiscloseThePredictionLog(t *testing.T) {
+	table, err := invitedJob{Schema: `{name: t, unit: row, label: paid, logPredictions: true, columns: [
+		{name: id, key: true}, {name: customer, owner: true}, {name: gift, kind: boolean},
+		{name: paid, kind: boolean}]}`}.table()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, devices := range []bool{false, true} {
+		inv := invitationFor(mechanism.Privacy{})
+		err := inv.setTable(*table, devices)
+		if err != nil || strings.Contains(inv.Schema, "logPredictions") {
+			t.Fatalf("earlier versions cannot read %s (%v)", inv.Schema, err)
+		}
+		s, err := inv.statement()
+		for _, text := range []string{"90 days", "anyone", "stored key", "names of", "turn it off"} {
+			if err != nil || strings.Contains(s.String(), text) == devices {
+				t.Errorf("devices %v, %q: %s (%v)", devices, text, s, err)
+			}
+		}
+		err = inv.prepareSchema()
+		if err != nil || strings.Contains(inv.Schema, "logPredictions: true") == devices {
+			t.Errorf("devices %v: the node applies %s (%v)", devices, inv.Schema, err)
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package tableimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/schemas"
+)
+
+// keepLogSetting returns schema with the table's LogPredictions setting (`logs`). A routine import
+// or a new invitation must neither start a prediction log nor delete one.
+func keepLogSetting(
+	ctx context.Context, w io.Writer, table localnode.Data, schema *schemas.Schema, logs, rows bool,
+) (*schemas.Schema, error) {
+	if schema.LogPredictions == logs || !schema.Keyed() && !rows {
+		return schema, nil
+	}
+	if !schema.Keyed() { // the file predates the key, which a table with rows keeps
+		declared, err := table.DeclaredSchema(ctx)
+		if err != nil {
+			return nil, err
+		}
+		schema, _ = schema.Join(declared)
+	}
+	fmt.Fprintf(w, "note: the table keeps logPredictions: %v; to change that, run choir data schema "+
+		"FILE\n", logs)
+	schema.LogPredictions = logs && schema.Keyed()
+	return schema, nil
+}
+
+// sendSchema sets a table's schema. If the node is too old for a prediction log, it clears
+// schema.LogPredictions, which drafts set by default.
+func sendSchema(ctx context.Context, w io.Writer, h localnode.Data, schema *schemas.Schema) error {
+	err := h.SetSchema(ctx, schema)
+	if !schema.LogPredictions || !errors.Is(err, schemas.ErrUnknownField) {
+		return err
+	}
+	fmt.Fprintln(w, "note: the running node is too old for logPredictions; to turn the log on, "+
+		"upgrade the node and run choir data schema FILE")
+	schema.LogPredictions = false
+	return h.SetSchema(ctx, schema)
+}
+
+// reportLogSetting prints a note if a schema file has turned a table's prediction log on or off.
+func reportLogSetting(w io.Writer, table string, was, now bool) {
+	switch {
+	case now && !was:
+		fmt.Fprintf(w, "note: table %s now logs predictions with their inputs; anyone who may predict "+
+			"can fill the log\n", table)
+	case was && !now:
+		fmt.Fprintf(w, "note: the schema lacks logPredictions: true, so the prediction log of table %s "+
+			"was deleted\n", table)
+	}
+}
