@@ -90,6 +90,7 @@ var layers = map[string][]string{
 	"internal/workflow/modelcompress": sharedAnd("coordinator/state"),
 	"internal/workflow/parity":        {"model", "internal/predict"},
 
+	"internal/alerts": shared,
 	"internal/auditreport": {"internal/job", "internal/present", "model", "fedavg", "privacy",
 		"proto"},
 	"internal/testutil/audittest": {"internal/job", "model", "fedavg", "privacy"},

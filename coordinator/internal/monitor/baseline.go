@@ -3,6 +3,7 @@ package monitor
 import (
 	"fmt"
 
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -15,6 +16,9 @@ func (a *assessor) checkBaseline(v *modelView) {
 		return
 	}
 	standing := metricfmt.StandingOfModel(v.ModelOverview)
+	if len(v.logs.lateInputs) > 0 && standing.Headline.VerdictSource == livequality.SourceLive {
+		return
+	}
 	if r, _ := a.State.Release(v.Model, v.Release); r.ForDevices {
 		standing.AdviseForDevices()
 	}

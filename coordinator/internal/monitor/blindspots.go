@@ -98,3 +98,16 @@ func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) 
 	}
 	return lines
 }
+
+// ownersNote returns a line on who can see what the privacy rules hide, if they hide anything.
+func (a *assessor) ownersNote() []string {
+	hidden := WhyNoMetrics(a.State) != "" ||
+		slices.ContainsFunc(a.Nodes, func(n Node) bool { return n.Condition.GetWithheld() != "" })
+	for _, v := range a.views {
+		hidden = hidden || v.Release > 0 && whyProtected(a.State, v.release) != ""
+	}
+	if !hidden || len(a.Nodes) == 0 {
+		return nil
+	}
+	return []string{"each owner can see a node's own alerts with choir node status --check"}
+}

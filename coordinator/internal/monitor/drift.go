@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/alerts"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
@@ -14,13 +15,12 @@ import (
 
 // drift collects the nodes' drift reports for one column.
 type drift struct {
+	alerts.Drift
 	nodes, models []string
 	// descriptionCounts maps each description of the drift to the number of reports that contain
 	// it.
 	descriptionCounts map[string]int
 	job               string
-	inRows            bool // whether stored rows have drifted, and not only prediction requests
-	unknown           bool // whether there are values that the model does not know
 }
 
 // checkColumns raises one alert for each column with suspicious values. Either the column has
@@ -28,14 +28,18 @@ type drift struct {
 // that a job computed over all nodes.
 func (a *assessor) checkColumns() {
 	byColumn := map[string]*drift{}
-	note := func(n Node, column, model, job, how string, inRows bool) {
+	note := func(n Node, c *choirv1.DriftedColumn, model, job, how string) {
+		column := c.Column
+		if v := a.views[model]; v != nil && slices.Contains(v.logs.lateInputs, column) {
+			return
+		}
 		if byColumn[column] == nil {
 			byColumn[column] = &drift{descriptionCounts: map[string]int{}, job: job}
 		}
 		d := byColumn[column]
 		d.nodes, d.models = append(d.nodes, n.Name), append(d.models, model)
 		d.descriptionCounts[how]++
-		d.inRows = d.inRows || inRows
+		d.Add(c)
 	}
 	watched := a.watchedJobs()
 	for _, n := range a.Nodes {
@@ -46,17 +50,14 @@ func (a *assessor) checkColumns() {
 			for _, c := range m.Drifted {
 				if a.isRecent(c.Day) {
 					r, _ := a.State.Newest(m.Model)
-					note(n, c.Column, m.Model, r.Job, overview.DescribeDrift(c), !c.Requests)
-					if c.How == "unknown" {
-						byColumn[c.Column].unknown = true
-					}
+					note(n, c, m.Model, r.Job, overview.DescribeDrift(c))
 				}
 			}
 		}
 		for _, c := range n.Report.GetOddColumns() {
 			old := c.SinceDay > 0 && livequality.DayOf(a.Now) > c.SinceDay+outlierAlertDays
 			if model, ok := watched[c.Job]; ok && !old {
-				note(n, c.Column, model, c.Job, c.How, true)
+				note(n, &choirv1.DriftedColumn{Column: c.Column}, model, c.Job, c.How)
 			}
 		}
 	}
@@ -90,7 +91,7 @@ func (a *assessor) watchedJobs() map[string]string {
 // values that the job's schema lacks.
 func (a *assessor) learnHint(d *drift, column string) string {
 	j := a.State.Jobs[d.job]
-	if d.unknown && !j.Ended() && j.MustSpec().EveryMs > 0 && (j.Update == nil || !j.Update.Reshapes) {
+	if d.Unknown && !j.Ended() && j.MustSpec().EveryMs > 0 && (j.Update == nil || !j.Update.Reshapes) {
 		return a.mergeHint(j, column)
 	}
 	return retrainHint(j)
@@ -109,24 +110,14 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 			func(x, y string) int {
 				return cmp.Or(cmp.Compare(d.descriptionCounts[y], d.descriptionCounts[x]), cmp.Compare(x, y))
 			})
-		c := &choirv1.Concern{Kind: overview.Drift,
-			Text: fmt.Sprintf("column %s of %s has drifted on %s: %s", column, overview.Names(d.models),
-				overview.Nodes(d.nodes), how),
-			Cure: nodeStatusHint + "; if the data source (a calling application or an export) has " +
-				"changed, for example to another unit, correct the source and replace the affected imports; " +
-				"if the values are correct, " + a.learnHint(d, column)}
+		c := &choirv1.Concern{Kind: overview.Drift}
 		if len(d.models) == 1 {
 			c.Model, c.Job = d.models[0], d.job
 		}
-		// New rows that still resemble the training rows point to training-serving skew.
-		if !d.inRows {
-			c.Text = fmt.Sprintf("column %s of %s differs from the training rows on %s: %s", column,
-				overview.Names(d.models), overview.Nodes(d.nodes), how)
-			c.Cure = livequality.SkewHint(c.Job) + "; " + nodeStatusHint
-			if d.unknown {
-				c.Cure = "check how the application spells the values; if they are new, import rows that " +
-					"have them; then " + a.learnHint(d, column)
-			}
+		text, fix := d.Describe(column, overview.Names(d.models), c.Job, a.learnHint(d, column))
+		c.Text, c.Cure = text+" on "+overview.Nodes(d.nodes)+": "+how, fix+"; "+nodeStatusHint
+		if d.InRows {
+			c.Cure = nodeStatusHint + "; " + fix
 		}
 		a.add(c, d.nodes...)
 	}

@@ -31,6 +31,7 @@ type modelView struct {
 	// count for each reason.
 	unreported   reasonCounts
 	degradations []livequality.Degradation
+	logs         logFindings
 }
 
 // isUnmeasured reports whether the model has live metrics only for earlier releases, and none yet
@@ -41,6 +42,7 @@ func (v *modelView) isUnmeasured() bool { return v.LiveRelease > 0 && v.LiveRele
 // alerts for these models.
 func (a *assessor) models() (out []*choirv1.ModelOverview) {
 	views := a.modelViews()
+	a.views = views
 	for _, n := range a.Nodes {
 		a.addNode(n, views)
 	}
@@ -56,8 +58,11 @@ func (a *assessor) models() (out []*choirv1.ModelOverview) {
 	wg.Wait()
 	for _, model := range slices.Sorted(maps.Keys(views)) {
 		v := views[model]
+		a.checkPredictionLogs(v)
 		for _, degradation := range v.degradations {
-			a.addDegradation(v, degradation)
+			if len(v.logs.lateInputs) == 0 {
+				a.addDegradation(v, degradation)
+			}
 		}
 		a.checkMasked(v)
 		a.checkCanary(v.release)
@@ -138,8 +143,11 @@ func validationMetric(r state.Release) *choirv1.Figure {
 func (a *assessor) addNode(n Node, views map[string]*modelView) {
 	reported := n.Condition.GetModels()
 	for _, m := range reported {
-		// The NDCG of next baskets must not be mixed with that of a sequence model.
 		v := views[m.Model]
+		if v != nil && v.Release > 0 && a.offlineFor(n) <= weekend {
+			v.logs.add(n.Name, m)
+		}
+		// The NDCG of next baskets must not be mixed with that of a sequence model.
 		if v != nil && len(m.Days) > 0 && livequality.HasBaselines(m) == v.release.IsBaskets() {
 			v.series = append(v.series, livequality.NodeReport{Node: n.Name, Condition: m})
 			if a.isRecent(m.Days[len(m.Days)-1]) && m.Release <= v.Release {

@@ -79,7 +79,8 @@ type finding struct {
 type assessor struct {
 	Facts
 	findings  []finding
-	protected map[release]bool // cached results of isProtected
+	views     map[string]*modelView // by model name
+	protected map[release]bool      // cached results of isProtected
 }
 
 // Assess computes the overview that choir status shows. It modifies the nodes' health reports
@@ -97,7 +98,7 @@ func Assess(facts Facts) *Report {
 		}
 	}
 	out.Models = a.models()
-	out.BlindSpots = a.blindSpots(out.Models)
+	out.BlindSpots = slices.Concat(a.blindSpots(out.Models), a.unloggedNote(), a.ownersNote())
 	a.checkCluster()
 	a.checkColumns()
 	a.checkNodes()

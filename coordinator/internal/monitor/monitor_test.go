@@ -88,7 +88,7 @@ func (w *world) release(job string, ago time.Duration) *state.Release {
 }
 
 func (w *world) enrol(name string) {
-	m := &choirv1.ModelCondition{Model: "buy", Metric: "auc"}
+	m := &choirv1.ModelCondition{Model: "buy", Metric: "auc", Logged: true}
 	for i := range uint32(20) {
 		livequality.AddPoint(m, livequality.DayOf(w.Now)-20+i,
 			livequality.NewScore("auc", .8, 500, 100))
@@ -552,7 +552,7 @@ func TestOverviewOfAModel(t *testing.T) {
 		"or running a version of choir that is too old to report metrics)"
 	if m.Blind != "no metrics from "+blind+", 1 node (too few recent predictions with a known "+
 		"outcome)" ||
-		len(o.BlindSpots) != 1 || !strings.HasSuffix(o.BlindSpots[0], blind) {
+		len(o.BlindSpots) != 2 || !strings.HasSuffix(o.BlindSpots[0], blind) {
 		t.Errorf("blind: %q, and %q", m.Blind, o.BlindSpots)
 	}
 	if got := overview.DescribeFleet(o); got != "6 nodes: 5 present, 1 resting" {

@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/data/importlog"
-	"choir.example/internal/eval/livequality"
+	"choir.example/internal/alerts"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
@@ -52,6 +51,12 @@ func (t nodeProblems) add(n Node, one nodeProblem) {
 	}
 }
 
+func (t nodeProblems) addAlerts(n Node, all ...alerts.Alert) {
+	for _, x := range all {
+		t.add(n, nodeProblem{kind: x.Code, text: x.Text, fix: x.Fix})
+	}
+}
+
 func (a *assessor) checkNodes() {
 	found := nodeProblems{}
 	var silent []string
@@ -65,7 +70,8 @@ func (a *assessor) checkNodes() {
 			silent, longest = append(silent, n.Name), max(longest, d)
 			continue
 		}
-		a.checkImports(n, found)
+		// An offline node cannot report new imports, so they are checked as of its last contact.
+		found.addAlerts(n, alerts.Imports(n.Condition.GetTables(), time.UnixMilli(n.LastContactMs))...)
 		a.checkRollout(n, notRejectedByAll, found)
 		if (n.Present || n.Resting) && n.CertificateExpiresMs > 0 &&
 			-a.since(n.CertificateExpiresMs) < certificateNotice {
@@ -132,41 +138,8 @@ func (a *assessor) checkFiles(n Node, found nodeProblems) {
 				"choir data repair)"})
 	}
 	if n.Condition.GetDiskLow() {
-		found.add(n, nodeProblem{kind: overview.Disk, text: "less than 10% of the disk is free",
-			fix: "free disk space on the machine; run choir data list there to see the imports"})
+		found.addAlerts(n, alerts.LowDisk())
 	}
-}
-
-// checkImports records a problem for each table whose last import was rejected or whose next import
-// is overdue. An offline node cannot report new imports, so the time of the node's last contact is
-// used to decide whether an import is overdue.
-func (a *assessor) checkImports(n Node, found nodeProblems) {
-	for _, t := range n.Condition.GetTables() {
-		switch {
-		case a.isRefused(t):
-			found.add(n, nodeProblem{kind: overview.Import,
-				text: fmt.Sprintf("the last import into %s was rejected (%s)", t.Table, t.Refusal),
-				fix: "correct the export and run choir data import on the node again; the command explains " +
-					"what is wrong and whether --as-is would accept the file"})
-		case livequality.IsOverdue(t, time.UnixMilli(n.LastContactMs)):
-			found.add(n, nodeProblem{kind: overview.Import,
-				text: "imports into " + t.Table + " have stopped",
-				fix:  "check the export and the scheduled task that runs choir data import on the node"})
-		}
-	}
-}
-
-// isRefused reports whether a table's last import was rejected and should raise an alert. Two kinds
-// of rejection raise no alert:
-//
-//   - The file was rejected only because it had already been imported within the previous 12 hours.
-//   - The rejection is old, and the table has since received rows by other means. There may never
-//     be another import that would clear the alert.
-func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
-	repeated := t.Refusal == string(importlog.ImportedBefore) &&
-		t.RefusedMs-t.ImportedMs < (day/2).Milliseconds()
-	old := t.ArrivedMs > t.RefusedMs && a.since(t.RefusedMs) > livequality.RecentDays*day
-	return t.StillRefused && !repeated && !old
 }
 
 // modelsNotRejectedByAll returns the models for which some node has not rejected its release as

@@ -17,6 +17,7 @@ type Index struct {
 	// rows and labels show when the node has had rows, and rows with a final label.
 	rows, labels activity
 	from         int64 // Shrink has dropped the rows before this time
+	stale        staleRequests
 }
 
 // NewIndex returns an empty index for a schema with History.

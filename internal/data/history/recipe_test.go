@@ -328,3 +328,31 @@ func TestUnusualLevels(t *testing.T) {
 		}
 	}
 }
+
+func TestStaleNeedsRequestsOrRegularRows(t *testing.T) {
+	for _, settings := range []string{events, forecast} {
+		s := jobSchema(t, settings)
+		x, r, now := NewIndex(s), NewRecipe(s), time.Unix(monday+30*day, 0)
+		addUntil := func(end int) {
+			for d := range end {
+				x.Add(s, newRow(s, float64(monday+d*day+day/2), 1, 1, 1, 1), true)
+			}
+		}
+		check := func(when string, at time.Time, regular, want bool) {
+			if text, _ := r.Stale(x, at, regular); (text != "") != want {
+				t.Errorf("%s, %s: %q", settings, when, text)
+			}
+		}
+		addUntil(20)
+		check("regular rows have stopped", now, true, true)
+		for range 50 {
+			check("few requests", now, false, false)
+			r.Complete(x, []schemas.Row{newRow(s, nan, 1, 1, nan, 1)}, now)
+		}
+		check("50 requests", now, false, true)
+		check("idle again", now.Add(25*time.Hour), false, false)
+		addUntil(30)
+		check("after an import", now, true, false)
+		check("before the next nightly import", now.Add(30*time.Hour), true, false)
+	}
+}

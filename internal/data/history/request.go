@@ -42,7 +42,10 @@ func (r *Recipe) Complete(x *Index, rows []schemas.Row, now time.Time) (warnings
 		}
 	}
 	if latest >= 0 {
-		warn(r.staleness(x, latest))
+		if text, fix := r.staleness(x, latest); text != "" {
+			warn("stale history: " + text + "; " + fix)
+			x.stale = staleRequests{x.stale.recentRows(now) + len(rows), latest, now}
+		}
 	}
 	if x.from > 0 {
 		warn("history: the rows before " + r.date(x.from) + " do not fit in the node's memory; raise " +
@@ -82,26 +85,57 @@ func (r *Recipe) checkLevel(k int, features []float64) string {
 
 func isGiven(feature float64) bool { return !math.IsNaN(feature) }
 
+// staleRequests describes the prediction requests that found the history stale.
+type staleRequests struct {
+	rows int
+	at   int64     // the time that the last request looked up
+	seen time.Time // when it arrived
+}
+
+func (s staleRequests) recentRows(now time.Time) int {
+	if now.Sub(s.seen) > day*time.Second {
+		return 0
+	}
+	return s.rows
+}
+
+// Stale describes, for the node's owner, what recent requests needed and the index still lacks. If
+// rows arrive regularly, it also checks the present. The text is empty if nothing is missing.
+func (r *Recipe) Stale(x *Index, now time.Time, regular bool) (text, fix string) {
+	const minRows = 50 // so that trying a model on an old file raises no alert
+	if x.stale.recentRows(now) >= minRows {
+		text, fix = r.staleness(x, x.stale.at)
+	}
+	if text != "" || !regular {
+		return text, fix
+	}
+	at := now.Unix()
+	if r.season > 0 { // a step's total is exported only after the step has ended
+		at -= max(r.step, day)
+	}
+	return r.staleness(x, at)
+}
+
 // staleness describes the rows or labels that the model expects for a row at the given time, but
-// that the node lacks. It returns "" if there are none.
-func (r *Recipe) staleness(x *Index, at int64) string {
+// that the node lacks. The text is empty if there are none.
+func (r *Recipe) staleness(x *Index, at int64) (text, fix string) {
 	if r.season > 0 {
 		if due := at - r.labelAge; r.lacks(x.labels, due) {
-			return fmt.Sprintf("stale history: the model forecasts %s ahead and needs %s up to %s; "+
-				"import the newest rows, or train a model with a longer horizon",
+			text = fmt.Sprintf("the model forecasts %s ahead and needs %s up to %s",
 				r.schema.History.Horizon, r.schema.Label, r.date(due))
+			return text, "import the newest rows, or train a model with a longer horizon"
 		}
-		return ""
+		return "", ""
 	}
 	// Events often arrive in a nightly export, so they may be a day late.
 	switch {
 	case r.lacks(x.rows, at-day):
-		return "stale history: the node has no rows for " + r.date(at-day) + "; import the newest rows"
+		return "the node has no rows for " + r.date(at-day), "import the newest rows"
 	case r.lacks(x.labels, at-r.labelAge-day):
-		return "stale history: the rows of " + r.date(at-r.labelAge-day) + " have no final label; " +
+		return "the rows of " + r.date(at-r.labelAge-day) + " have no final label",
 			"import their outcomes, or run choir data complete"
 	}
-	return ""
+	return "", ""
 }
 
 // lacks reports whether the rows end before the step that ends at `due`. A pause that the node also

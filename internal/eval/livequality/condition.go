@@ -13,10 +13,11 @@ import (
 
 // Limits on the number of entries in a Condition, which is a node's health report.
 const (
-	MaxTables  = 16
-	MaxModels  = 16
-	MaxPoints  = 56 // maximum number of daily metric values for each model
-	MaxDrifted = 8  // maximum number of drifted columns reported for each model
+	MaxTables     = 16
+	MaxModels     = 16
+	MaxPoints     = 56 // maximum number of daily metric values for each model
+	MaxDrifted    = 8  // maximum number of drifted columns reported for each model
+	MaxLateInputs = 8
 )
 
 // SkewHint is the advice for a column in which prediction requests differ from the training rows.
@@ -62,7 +63,12 @@ func Sanitize(c *choirv1.Condition) *choirv1.Condition {
 
 func sanitizeModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
 	out := &choirv1.ModelCondition{Model: printable(m.GetModel()), Metric: printable(m.GetMetric()),
-		Release: m.GetRelease()}
+		Release: m.GetRelease(), Logged: m.GetLogged(), StaleHistory: m.GetStaleHistory()}
+	for _, input := range truncate(m.GetLateInputs(), MaxLateInputs) {
+		if name := printable(input); name != "" {
+			out.LateInputs = append(out.LateInputs, name)
+		}
+	}
 	n := min(len(m.GetDays()), len(m.GetRows()), len(m.GetWeights()), len(m.GetValues()))
 	baselines := HasBaselines(m)
 	for i := max(n-MaxPoints, 0); i < n; i++ {

@@ -93,10 +93,8 @@ func validationStanding(s *choirv1.Standing) Standing {
 		b.Verdict = "better"
 	case why.Is(reasons.BelowBaseline):
 		b.Verdict, b.fix = "not_better", basketsBelowBaselineFix
-	case why.Is(reasons.AtBaseline) && baskets != nil:
-		b.Verdict, b.fix = "not_better", basketsAtBaselineFix
 	case why.Is(reasons.AtBaseline):
-		b.Verdict, b.fix = "not_better", baselineFix
+		b.Verdict, b.fix = "not_better", BaselineFix(baskets != nil, false)
 	case why.Is(reasons.TooFewPeriods): // as after concept drift; it passes without a fix
 		b.Verdict = "too_few_rows"
 	case why.Is(reasons.TooFewEvaluated) && s.Public:
@@ -150,6 +148,17 @@ func (s Standing) AdviseForDevices() {
 // baselineFix is the advice for a model that is not clearly better than its baseline.
 const baselineFix = "do not rely on its predictions; add rows, or columns that say more about " +
 	"the label, and train again"
+
+// BaselineFix returns the advice for a model or basket recommender that does not beat its baseline.
+func BaselineFix(baskets, below bool) string {
+	switch {
+	case !baskets:
+		return baselineFix
+	case below:
+		return basketsBelowBaselineFix
+	}
+	return basketsAtBaselineFix
+}
 
 func valueOf(f *choirv1.Figure) *float64 {
 	if f == nil {

@@ -1,6 +1,6 @@
 // Package overview defines the kinds of alerts, and the wording that choir status, the console and
 // the Prometheus metrics use for the federation's overview. Alerts have the type [choirv1.Concern].
-// The coordinator decides when to raise them.
+// Nodes use the same kinds as the codes of their own alerts.
 package overview
 
 import (
@@ -18,6 +18,9 @@ import (
 const (
 	Coordinator = "coordinator" // a coordinator is down or unhealthy, or there is no leader
 	Fork        = "fork"        // nodes have seen two conflicting versions of the audit log
+	LateInput   = "late_input"  // an input changes after the prediction, together with the label
+	History     = "history"     // history features lack recent rows or labels
+	Labels      = "labels"      // rows do not get their final labels; only nodes raise it
 	Quality     = "quality"     // a model's live metric has degraded
 	Baseline    = "baseline"    // a release is not clearly better than its baseline
 	Drift       = "drift"       // a column's distribution differs from the training data
@@ -36,10 +39,10 @@ const (
 	Canary      = "canary"      // a canary has long been awaiting promotion or rollback
 )
 
-// Kinds returns all kinds of alerts, most severe first.
+// Kinds returns the kinds of alerts that coordinators raise, most severe first.
 func Kinds() []string {
-	return []string{Coordinator, Fork, Quality, Baseline, Drift, Schema, Job, Stalled, Excluded,
-		Overdue, Damage, Silent, Import, Disk, Blocked, Certificate, Approval, Canary}
+	return []string{Coordinator, Fork, LateInput, History, Quality, Baseline, Drift, Schema, Job,
+		Stalled, Excluded, Overdue, Damage, Silent, Import, Disk, Blocked, Certificate, Approval, Canary}
 }
 
 // Compare orders alerts with the most severe first: critical alerts before warnings, then by kind,

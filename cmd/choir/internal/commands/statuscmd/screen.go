@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/data/importlog"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
@@ -45,8 +44,7 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 		fmt.Fprintf(&b, "\n%s:\n", format.Count(len(o.Concerns), "alert"))
 	}
 	for _, c := range alerts {
-		fmt.Fprintf(&b, "%-9s %s\n%9s fix: %s\n", overview.Severity(c),
-			rejectionKinds.Replace(c.Text), "", c.Cure)
+		fmt.Fprintf(&b, "%-9s %s\n%9s fix: %s\n", overview.Severity(c), c.Text, "", c.Cure)
 	}
 	printMore(&b, len(o.Concerns)-len(alerts), "alert")
 	blind := slices.Clone(o.BlindSpots)
@@ -133,8 +131,3 @@ func modelTable(models []*choirv1.ModelOverview, o *choirv1.Overview) *cli.Table
 	}
 	return tab
 }
-
-// rejectionKinds rewords alerts about rejected imports. It replaces the short reason from the
-// import log with a clearer description.
-var rejectionKinds = strings.NewReplacer("was rejected ("+string(importlog.OtherColumns)+")",
-	"was rejected (a column is missing or unexpected)")
