@@ -142,16 +142,13 @@ func (n *Node) condition() *choirv1.Condition {
 	if begin := n.schedule.NextHours(); !begin.IsZero() {
 		c.RestsUntilMs = begin.UnixMilli()
 	}
-	size, free, err := diskspace.Of(n.cfg.Dir)
-	known := err == nil && size > 0
-	c.DiskLow = known && free < size/10
+	free, low := n.freeDisk()
+	c.DiskLow = low
 	if c.Withheld != "" {
 		return c
 	}
-	if known {
-		c.DiskFreePercent = 5 * uint32(max(math.Ceil(20*float64(free)/float64(size)), 1))
-	}
-	c.Tables, c.Proposals = n.tableConditions(), n.trainer.Columns.Proposals()
+	c.DiskFreePercent, c.Tables, c.Proposals = free, n.tableConditions(), n.trainer.Columns.Proposals()
+	c.Tables = c.Tables[:min(len(c.Tables), livequality.MaxTables)]
 	if n.server == nil {
 		return c
 	}
@@ -162,4 +159,13 @@ func (n *Node) condition() *choirv1.Condition {
 		}
 	}
 	return c
+}
+
+// freeDisk returns the values of Condition.DiskFreePercent and Condition.DiskLow.
+func (n *Node) freeDisk() (percent uint32, low bool) {
+	size, free, err := diskspace.Of(n.cfg.Dir)
+	if err != nil || size == 0 {
+		return 0, false
+	}
+	return 5 * uint32(max(math.Ceil(20*float64(free)/float64(size)), 1)), free < size/10
 }

@@ -8,15 +8,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxTableConditions is the maximum number of tables reported in a poll.
-const maxTableConditions = 16
-
 // tableConditions returns, for each table, when it last accepted rows and when it last rejected a
-// file. The node sends these times to the coordinators. The function does not access the disk. It
-// omits tables that cannot be opened, because the node reports those separately as damaged.
+// file. It does not access the disk. It omits tables that cannot be opened, because the node
+// reports those separately as damaged.
 func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 	tables, _ := n.tables.All()
-	for _, table := range tables[:min(len(tables), maxTableConditions)] {
+	for _, table := range tables {
 		r := table.ImportLog()
 		all = append(all, &choirv1.TableCondition{
 			Table:         table.Schema().Name,

@@ -94,7 +94,7 @@ func (m *metrics) observe(n *Node) {
 		gauge("choir_node_rows", "Rows in the store, by split.", prometheus.Labels{"part": string(part)},
 			func() float64 { return float64(countRows(n.tables.List())[part]) })
 	}
-	m.registry.MustRegister(liveMetricsCollector{n.live})
+	m.registry.MustRegister(liveMetricsCollector{n.live}, newAlertCollector(n.alerts))
 	m.registry.MustRegister(rowCountCollector{n.tables, prometheus.NewDesc("choir_node_table_rows",
 		"Rows in the store, by table and split.", []string{"table", "part"}, nil)})
 }

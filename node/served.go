@@ -1,6 +1,9 @@
 package node
 
 import (
+	"maps"
+	"slices"
+
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/node/internal/releases"
@@ -13,15 +16,29 @@ func SavedSchemas(cfg Config) []*schemas.Schema {
 	if cfg.HTTP == "" && !cfg.InProcess {
 		return nil
 	}
-	return releases.SavedSchemas(releases.Config{Dir: cfg.Dir, Models: cfg.models()})
+	return sortedByModel(releases.SavedSchemas(releases.Config{Dir: cfg.Dir, Models: cfg.models()}))
 }
 
 // servedSchemas returns the schemas of the served releases.
-func (n *Node) servedSchemas() (all []*schemas.Schema) {
+func (n *Node) servedSchemas() []*schemas.Schema { return sortedByModel(n.schemasByModel()) }
+
+// schemasByModel returns the schemas of the served releases, or of a stopped node's saved ones.
+func (n *Node) schemasByModel() map[string]*schemas.Schema {
+	if n.server == nil {
+		return releases.SavedSchemas(n.releases.Config)
+	}
+	all := map[string]*schemas.Schema{}
 	for _, used := range n.server.InUse() {
 		if m, _ := n.server.Model(used.Name); m != nil {
-			all = append(all, m.Schema)
+			all[used.Name] = m.Schema
 		}
+	}
+	return all
+}
+
+func sortedByModel(byModel map[string]*schemas.Schema) (all []*schemas.Schema) {
+	for _, name := range slices.Sorted(maps.Keys(byModel)) {
+		all = append(all, byModel[name])
 	}
 	return all
 }

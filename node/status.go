@@ -27,6 +27,9 @@ type Status struct {
 	Fingerprint string `json:"fingerprint"`
 	// Running is false if the status was read from the directory of a stopped node.
 	Running bool `json:"running"`
+	// Alerts lists what the owner should fix, most severe first. It is never sent to the
+	// coordinators. It is nil only if the node runs a version that computes no alerts.
+	Alerts []Alert `json:"alerts"`
 	// URL is the address of the prediction server, such as http://127.0.0.1:8080.
 	URL string `json:"url,omitempty"`
 	// NotReady explains why a running node is not ready.
@@ -164,7 +167,7 @@ func (n *Node) Status() (*Status, error) {
 		Resting: n.schedule.PauseReason(), Sent: n.outbox.Journal.All(),
 		Worth: n.localEvaluations(), Personal: n.adapter.Statuses(),
 	}
-	s.SharedErrors = n.worker.ErrorSharing.Sent()
+	s.Alerts, s.SharedErrors = n.alerts(), n.worker.ErrorSharing.Sent()
 	s.Live, s.Told = n.live.Reports(), n.disclosures(s.Sent)
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name

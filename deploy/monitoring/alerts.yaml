@@ -105,6 +105,13 @@ groups:
           summary: A model's live metrics have got worse
           description: Run choir status to see the model, the affected nodes and the fix. The alert is critical if the decline affects the whole fleet.
 
+      - alert: ChoirInputsUnavailable
+        expr: max by (kind, severity) (choir_coordinator_concerns{kind=~"late_input|history"}) > 0
+        for: 15m
+        annotations:
+          summary: A model relies on inputs or history that arrive only after its predictions
+          description: Run choir status to see the model, the inputs and the fix.
+
       - alert: ChoirModelAtBaseline
         expr: max by (severity) (choir_coordinator_concerns{kind="baseline"}) > 0
         for: 15m

@@ -1,9 +1,18 @@
 # Optional alerts for a Prometheus server that can scrape nodes directly, such as the node owner's.
 # They identify the node, and do not rely on the coordinators, since a malicious coordinator could
-# hide a fork of the audit log. ChoirManyAlerts has no counterpart in alerts.yaml.
+# hide a fork of the audit log. They also work if privacy rules hide a problem from the coordinators.
 groups:
   - name: choir-nodes
     rules:
+      # The excluded codes have their own rules below, which also work with older nodes.
+      - alert: ChoirNodeAlert
+        expr: choir_node_open_alerts{code!~"fork|damage|disk"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has an alert with the code {{ $labels.code }}
+          description: Run choir node status on that machine to see the problem and the fix.
+
       - alert: ChoirNodeNotReady
         expr: choir_node_ready == 0
         for: 15m

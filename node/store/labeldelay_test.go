@@ -334,3 +334,16 @@ func TestAnExportMayCorrectTheTimesOfFeedback(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
+
+func TestLabelsAreStuckOnlyIfNewerRowsLackThem(t *testing.T) {
+	r := newReturns(t, "30d", keyedID)
+	for _, c := range []struct {
+		rows string
+		want int
+	}{{"1@0=0 2@1=", 0}, {"3@40=0", 2}, {"1@0=0 2@1=1 3@40=0", 0}, {"4@=1", 1}} {
+		r.export(100, c.rows)
+		if got := r.s.StuckLabels(); len(got) != c.want {
+			t.Errorf("after %s: %q", c.rows, got)
+		}
+	}
+}

@@ -54,6 +54,9 @@ func (s *Store) HasInherited() bool { return table.HasInherited(s.table.State())
 // table.
 func (s *Store) RowWarnings() []string { return s.table.RowWarnings() }
 
+// StuckLabels returns those of the RowWarnings that raise an alert. It may read the waiting rows.
+func (s *Store) StuckLabels() []table.LabelWarning { return s.table.StuckLabels() }
+
 // Holdings returns the items that each customer already has, so that a recommender can exclude
 // them. It uses the rows of all splits, converted to the given schema. It returns nil if the given
 // schema is not for a recommender. It returns an empty result if the given schema is unrelated to

@@ -114,10 +114,11 @@ func (f *Follower) savedFiles() (names []string) {
 }
 
 // SavedSchemas returns the schemas of the saved releases that the node is configured to serve,
-// sorted by model name. It skips files that cannot be read.
-func SavedSchemas(cfg Config) (all []*schemas.Schema) {
+// keyed by model name. It skips files that cannot be read.
+func SavedSchemas(cfg Config) map[string]*schemas.Schema {
+	all := map[string]*schemas.Schema{}
 	f := &Follower{Config: cfg, Deps: Deps{Log: slog.New(slog.DiscardHandler)}}
-	for _, name := range slices.Sorted(slices.Values(f.savedFiles())) {
+	for _, name := range f.savedFiles() {
 		if !f.serves(savedName(name)) {
 			continue
 		}
@@ -126,7 +127,7 @@ func SavedSchemas(cfg Config) (all []*schemas.Schema) {
 			continue
 		}
 		if m, err := model.Decode(file[40:]); err == nil {
-			all = append(all, m.Schema)
+			all[m.Name] = m.Schema
 		}
 	}
 	return all

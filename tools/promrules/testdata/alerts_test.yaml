@@ -141,3 +141,25 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
         eval_time: 132m
         exp_samples: []
+
+  - name: alerts of nodes and of their prediction logs
+    interval: 1m
+    input_series:
+      - {series: 'choir_node_open_alerts{instance="n1",code="import"}', values: 0x9 1x29 0x5}
+      - {series: 'choir_node_open_alerts{instance="n1",code="disk"}', values: 1x45}
+      - {series: 'choir_node_open_alerts{instance="n1",code="drift"}', values: 0x45}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="late_input",severity="critical"}', values: 0x9 1x29 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="history",severity="warning"}', values: 0x9 1x29 0x5}
+      - {series: 'choir_coordinator_leader{instance="c1"}', values: 1x45}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples: []
+      - expr: count by (alertname, code) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="ChoirNodeAlert",code="import"}', value: 1}
+          - {labels: '{alertname="ChoirInputsUnavailable"}', value: 2}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 42m
+        exp_samples: []

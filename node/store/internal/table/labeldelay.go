@@ -95,6 +95,10 @@ type Waiting struct {
 	Unreported int // past the delay, but the label was last reported before it ended
 	Unlabelled int // past the delay, but without a label
 	Undated    int // without a time, from which the delay is counted
+
+	// Unix times: when the delay of the first unreported and the first unlabelled row ended, and the
+	// time of the newest waiting row.
+	firstUnreported, firstUnlabelled, newest int64
 }
 
 // CountWaiting counts the waiting rows of the blocks. A row is past its delay if that ended by the
@@ -104,6 +108,7 @@ func CountWaiting(
 	asOf int64,
 ) (w Waiting, complete bool) {
 	maturity, complete := schemas.NewMaturity(schema), true
+	w.firstUnreported, w.firstUnlabelled = math.MaxInt64, math.MaxInt64
 	var rows engine.Rows
 	for _, b := range withWaiting(blocks) {
 		w.Rows += b.Waiting()
@@ -112,15 +117,18 @@ func CountWaiting(
 			continue
 		}
 		for i, m := range rows.Meta {
+			if !m.Waiting || m.Hidden != 0 {
+				continue
+			}
+			w.newest = maturity.Newest(w.newest, rows.Row(i), m.Arrived)
 			switch due := maturity.Due(rows.Row(i)); {
-			case !m.Waiting || m.Hidden != 0:
 			case due == math.MaxInt64:
 				w.Undated++
 			case due > asOf:
 			case maturity.Labelled(rows.Row(i)):
-				w.Unreported++
+				w.Unreported, w.firstUnreported = w.Unreported+1, min(w.firstUnreported, due)
 			default:
-				w.Unlabelled++
+				w.Unlabelled, w.firstUnlabelled = w.Unlabelled+1, min(w.firstUnlabelled, due)
 			}
 		}
 	}

@@ -23,22 +23,46 @@ func (t *Table) RowWarnings() (all []string) {
 	if schema == nil {
 		return nil
 	}
-	warn := func(n int, noun, text string) {
-		if n > 0 {
-			all = append(all, fmt.Sprintf("table %s has %s %s", schema.Name, format.Count(n, noun), text))
+	for _, w := range t.labelWarnings(sn, false) {
+		all = append(all, w.Text+"; "+w.Fix)
+	}
+	// Errors mean damage, which is reported separately.
+	if straddling, _ := t.Straddling(sn); straddling.count() > 0 {
+		all = append(all, fmt.Sprintf("table %s has %s that cannot be evaluated, because the same "+
+			"groups have training rows; to split the groups again, delete the imports and import the "+
+			"files with the same --shares", schema.Name, format.Count(straddling.count(), "validation row")))
+	}
+	return all
+}
+
+// LabelWarning describes rows that lack their final label.
+type LabelWarning struct{ Table, Text, Fix string }
+
+// StuckLabels returns the warnings about labels that newer rows should have brought, or that can
+// never mature. The last rows of an old export are not stuck: no export could have completed them.
+func (t *Table) StuckLabels() []LabelWarning {
+	sn := t.Pin()
+	defer sn.Close()
+	return t.labelWarnings(sn, true)
+}
+
+func (t *Table) labelWarnings(sn *engine.Snapshot, onlyStuck bool) (all []LabelWarning) {
+	schema := sn.State().Schema
+	if schema == nil {
+		return nil
+	}
+	warn := func(n int, stuck bool, text, fix string) {
+		if n > 0 && (stuck || !onlyStuck) {
+			text = fmt.Sprintf("table %s has %s %s", schema.Name, format.Count(n, "row"), text)
+			all = append(all, LabelWarning{schema.Name, text, fix})
 		}
 	}
 	w := t.countWaiting(sn, t.Now().Add(-min(exportInterval, schemas.LabelDelay(schema))))
-	warn(w.Unreported, "row", "past the label delay whose final outcome was never reported; "+
-		MaturityHint(schema))
-	warn(w.Unlabelled, "row", "past the label delay without a label; if an empty cell means that "+
-		"nothing happened, the label needs filled: true")
-	warn(w.Undated, "row", "without a time, so the label delay never ends; import the times")
-	// Errors mean damage, which is reported separately.
-	straddling, _ := t.Straddling(sn)
-	warn(straddling.count(), "validation row", "that cannot be evaluated, because the same groups "+
-		"have training rows; to split the groups again, delete the imports and import the files "+
-		"with the same --shares")
+	warn(w.Unreported, w.firstUnreported <= w.newest,
+		"past the label delay whose final outcome was never reported", MaturityHint(schema))
+	warn(w.Unlabelled, w.firstUnlabelled <= w.newest, "past the label delay without a label",
+		"import the outcomes; if an empty cell means that nothing happened, the label needs filled: true")
+	warn(w.Undated, true, "without a time, so the label delay never ends", "import the times")
 	return all
 }
 

@@ -24,7 +24,8 @@ import (
 type statusCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	All bool `help:"Show all metrics, days and columns, and all recorded updates and declined tasks."`
+	Check bool `help:"Exit with code 1 if there are any alerts."`
+	All   bool `help:"Show all metrics, days and columns, and all recorded updates and declined tasks."`
 }
 
 // maxRecentLines limits the length of each list without --all, so that problems do not scroll off
@@ -33,13 +34,16 @@ const maxRecentLines = 10
 
 // Help returns the detailed text for --help.
 func (statusCommand) Help() string {
-	return `Shows the node's data, its current activity, and the most recent updates that it sent:
-job, round, size, time, digest, privacy policy, and whether the update counted. The node keeps a
-record of the last 1,000 updates.
+	return `Shows the node's alerts, each with a code and a fix. They cover imports, labels, history,
+drift, model quality and the disk, even if the node reports none of these to the coordinators.
+
+It then shows the node's data, its current activity, and the most recent updates that it sent: job,
+round, size, time, digest, privacy policy, and whether the update counted. The node keeps a record
+of the last 1,000 updates.
 
 For each model, one line compares what the node serves with its baseline: on later rows (live), or
 else on the node's validation rows. --all adds the local, federated and personal models, and each
-day. The command also shows drifted columns, and what the node reports to the coordinators.
+day and column. The command also shows what the node reports to the coordinators.
 
 If the node is not running, the command reads the node's directory.
 
@@ -59,9 +63,14 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	s.URL = cmp.Or(s.URL, file.URL()) // stopped and older nodes report none
 	addSchemaChanges(ctx, t, file, s)
 	if c.JSON() {
-		return cli.PrintJSON(t.Out, s)
+		err = cli.PrintJSON(t.Out, s)
+	} else {
+		err = c.printNode(t, s)
 	}
-	return c.printNode(t, s)
+	if err == nil && c.Check {
+		return checkAlerts(s.Alerts)
+	}
+	return err
 }
 
 func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
@@ -80,6 +89,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	fmt.Fprintf(t.Out, "%s of federation %s %s; certificate expires %s\n", s.Name, s.Federation, state,
 		s.CertificateExpires.UTC().Format(time.RFC3339))
+	printAlerts(t.Out, s.Alerts)
 	fmt.Fprintf(t.Out, "holds %s for training, %d for validation, %d held out",
 		format.Count(s.Rows[node.Train], "row"), s.Rows[node.Validation], s.Rows[node.Held])
 	if s.Schema != "" && len(s.Tables) < 2 {
@@ -88,7 +98,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	fmt.Fprintln(t.Out)
 	view.PrintTableRows(t.Out, s.Tables)
 	for _, warning := range s.RowWarnings {
-		fmt.Fprintln(t.Out, "warning:", warning)
+		printUnlessAlerted(t.Out, s.Alerts, "warning: ", warning)
 	}
 	view.PrintZones(t.Out, s.Tables)
 	if s.Hours != "" {
@@ -107,15 +117,11 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	for _, f := range s.Fit {
 		fmt.Fprintln(t.Out, strings.Join(f.Lines(), "\n"))
 	}
-	if s.Damaged != "" {
-		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
-	}
+	printUnlessAlerted(t.Out, s.Alerts, "damaged: ", s.Damaged)
 	for _, m := range s.Mended {
 		fmt.Fprintf(t.Out, "repaired %s on %s: %s\n", m.File, m.Time.Format(time.DateOnly), m.How)
 	}
-	if s.Fork != "" {
-		fmt.Fprintln(t.Out, s.Fork)
-	}
+	printUnlessAlerted(t.Out, s.Alerts, "", s.Fork)
 	view.PrintHiddenRows(t.Out, s.Expiry)
 	printErasures(t.Out, s.Erasures)
 	if s.Erasing {
@@ -150,8 +156,11 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	for _, why := range slices.Concat(s.TooLarge, s.Unserved) {
 		fmt.Fprintln(t.Out, why)
 	}
-	c.printLocalEvaluations(t, s.Worth)
+	c.printLocalEvaluations(t, s)
 	for _, q := range s.Live {
+		if !c.All && len(s.Alerts) > 0 {
+			q = withoutDrift(q)
+		}
 		for _, line := range q.Lines(c.All) {
 			fmt.Fprintln(t.Out, line)
 		}
@@ -273,10 +282,10 @@ func (c *statusCommand) skipOldest(out io.Writer, lines int) int {
 
 // printLocalEvaluations prints how released models perform on the node's own rows, and which
 // releases the node refuses to serve.
-func (c *statusCommand) printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
-	for _, w := range all {
+func (c *statusCommand) printLocalEvaluations(t *cli.Terminal, s *node.Status) {
+	for _, w := range s.Worth {
 		if w.Headline != nil {
-			fmt.Fprintf(t.Out, "%s: %s\n", w.Model, w.Headline)
+			printUnlessAlerted(t.Out, s.Alerts, "", w.Model+": "+w.Headline.String())
 		}
 		details := c.All || w.Headline == nil // older nodes have no headline
 		if details && w.Others != nil {

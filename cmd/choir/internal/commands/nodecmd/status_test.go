@@ -32,9 +32,16 @@ func TestStatusSaysThatReleasesAreNotCompared(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	new(statusCommand).printLocalEvaluations(&cli.Terminal{Out: &out},
-		[]node.LocalEvaluation{{Model: "toy", Unjudged: "no rows"}})
+		&node.Status{Worth: []node.LocalEvaluation{{Model: "toy", Unjudged: "no rows"}}})
 	const want = "installs releases of toy without first comparing their quality: no rows\n"
 	if got := out.String(); got != want {
 		t.Error(got)
+	}
+}
+
+func TestCheckFailsIfTheNodeComputesNoAlerts(t *testing.T) {
+	t.Parallel()
+	if old, healthy := checkAlerts(nil), checkAlerts([]node.Alert{}); old == nil || healthy != nil {
+		t.Error(old, healthy)
 	}
 }

@@ -1,0 +1,60 @@
+package nodecmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/eval/drift"
+	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
+	"choir.example/node"
+)
+
+// checkAlerts returns the result of --check.
+func checkAlerts(all []node.Alert) error {
+	switch {
+	case all == nil:
+		return usererr.WithHint(errors.New("the running node is too old to compute alerts"),
+			"restart the node with this version of choir")
+	case len(all) > 0:
+		return cli.ErrSilent
+	}
+	return nil
+}
+
+func printAlerts(out io.Writer, all []node.Alert) {
+	if len(all) == 0 {
+		return
+	}
+	fmt.Fprintf(out, "\n%s:\n", format.Count(len(all), "alert"))
+	for _, a := range all {
+		fmt.Fprintf(out, "%-11s %s\n", a.Code, a.Text)
+		if a.Fix != "" {
+			fmt.Fprintf(out, "%11s fix: %s\n", "", a.Fix)
+		}
+	}
+	fmt.Fprintln(out)
+}
+
+// printUnlessAlerted prints a line, unless its text is empty or an alert says the same.
+func printUnlessAlerted(out io.Writer, all []node.Alert, prefix, text string) {
+	same := func(a node.Alert) bool { return text == a.Text || text == a.Text+"; "+a.Fix }
+	if text != "" && !slices.ContainsFunc(all, same) {
+		fmt.Fprintln(out, prefix+text)
+	}
+}
+
+// withoutDrift omits the drift checks that have raised alerts.
+func withoutDrift(q node.LiveQuality) node.LiveQuality {
+	checks := q.Newest
+	q.Newest = nil
+	for _, check := range checks {
+		if !slices.ContainsFunc(check.Columns, func(c drift.Column) bool { return c.How != "" }) {
+			q.Newest = append(q.Newest, check)
+		}
+	}
+	return q
+}

@@ -1,0 +1,146 @@
+package livemetrics
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/alerts"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/present/metricfmt"
+	"choir.example/internal/present/overview"
+	"choir.example/internal/present/schemafit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// askOperator ends the fixes that may need a change to the job.
+const askOperator = "; to change or rerun the job, ask the operator who invited this node"
+
+// Alerts returns the owner's alerts for a model. They must stay on the node. `validation` is the
+// model's result on the node's validation rows, and may be nil.
+func (w *Monitor) Alerts(name, table string, validation *livequality.Headline) []alerts.Alert {
+	h, _ := w.historyOf(name)
+	return w.alertsOf(h, w.Condition(name), table, validation)
+}
+
+func (w *Monitor) alertsOf(
+	h history, m *choirv1.ModelCondition, table string, validation *livequality.Headline,
+) []alerts.Alert {
+	all := w.driftAlerts(h, m, table)
+	periods := slices.SortedStableFunc(slices.Values(h.settled()),
+		func(a, b Period) int { return a.Day.Compare(b.Day) })
+	if len(m.LateInputs) > 0 {
+		late := alerts.LateInputs(m.Model, "", m.LateInputs)
+		late.Fix += askOperator
+		all, periods = append(all, late), nil // the late inputs explain bad live results
+	}
+	if m.StaleHistory {
+		all = append(all, alerts.StaleHistory(m.Model))
+	}
+	for _, d := range w.degradations(h, periods) {
+		all = append(all, alerts.Alert{Code: overview.Quality, Model: m.Model,
+			Text: "model " + m.Model + ": " + d.Text,
+			Fix: "check what has changed in the rows or their labels; if they are correct, the job " +
+				"must train on them" + askOperator})
+	}
+	if line, note := w.verdict(h, periods, validation); hasVerdict(line, scorecard.NotBetter) {
+		all = append(all, alerts.Alert{Code: overview.Baseline, Model: m.Model,
+			Text: m.Model + ": " + line.String(),
+			Fix:  note + metricfmt.BaselineFix(line.Baskets, line.Served < line.Baseline) + askOperator})
+	}
+	return all
+}
+
+// driftAlerts returns one alert for each drifted or skewed column that is not a late input.
+func (w *Monitor) driftAlerts(
+	h history, m *choirv1.ModelCondition, table string,
+) (all []alerts.Alert) {
+	done := slices.Clone(m.LateInputs)
+	for _, first := range m.Drifted {
+		if slices.Contains(done, first.Column) {
+			continue
+		}
+		done = append(done, first.Column)
+		d, details := w.driftOf(h, first.Column)
+		learn := "the job must train on them"
+		if d.Unknown {
+			learn = "run " + schemafit.ExportCommand(table) + ", and add the values with " +
+				schemafit.MergeCommand("JOB")
+		}
+		text, fix := d.Describe(first.Column, m.Model, "", learn)
+		all = append(all, alerts.Alert{Code: overview.Drift, Model: m.Model,
+			Text: text + ": " + strings.Join(details, "; "), Fix: fix + askOperator})
+	}
+	return all
+}
+
+// driftOf combines a column's drift in new rows and in requests, and describes each.
+func (w *Monitor) driftOf(h history, column string) (d alerts.Drift, details []string) {
+	for _, of := range h.newestColumns(w.Now()) {
+		for _, c := range of.Columns {
+			if c.Name == column && c.How != "" {
+				report := &choirv1.DriftedColumn{Requests: of.Requests, How: c.How}
+				d.Add(report)
+				c.How = "" // DescribeDrift says it
+				details = append(details, overview.DescribeDrift(report)+" ("+describe(c)+")")
+			}
+		}
+	}
+	return d, details
+}
+
+// degradations applies the coordinators' test to the served predictions in periods that are sorted
+// by day. A day with too few rows joins the next.
+func (w *Monitor) degradations(h history, periods []Period) []livequality.Degradation {
+	m := &choirv1.ModelCondition{Metric: h.Metric}
+	var sum livequality.Score
+	for i, p := range periods {
+		if p.models().personal {
+			p.Shared = p.Personal
+		}
+		sum = sum.Plus(p.Shared)
+		if sum.Sufficient() && (i+1 == len(periods) || !periods[i+1].Day.Equal(p.Day)) {
+			livequality.AddPoint(m, livequality.DayOf(p.Day), sum)
+			sum = livequality.Score{}
+		}
+	}
+	// Sanitize keeps as many points as the test expects.
+	m = livequality.Sanitize(&choirv1.Condition{Models: []*choirv1.ModelCondition{m}}).Models[0]
+	metric := &choirv1.Figure{Key: h.Metric, Title: h.Title, Lower: h.Metric == "rmse"}
+	return livequality.Assess(metric, false, livequality.DayOf(w.Now()),
+		[]livequality.NodeReport{{Condition: m}}).Degradations
+}
+
+// verdict returns the first result that can tell whether the model beats its baseline: the current
+// release's recent periods, those of all releases, or validation. The note starts the alert's fix.
+func (w *Monitor) verdict(
+	h history, periods []Period, validation *livequality.Headline,
+) (line *livequality.Headline, note string) {
+	for _, onlyCurrent := range []bool{true, false} {
+		line = h.record(slices.DeleteFunc(slices.Clone(periods), func(p Period) bool {
+			return w.Now().Sub(p.Day) > laterDays*day || onlyCurrent && p.Release != h.Release ||
+				p.Cards.Served.Weight == 0 && p.Baskets.Count == 0
+		})).Headline
+		if hasVerdict(line, scorecard.Better, scorecard.NotBetter) {
+			return line, note
+		}
+		note = fmt.Sprintf("new rows will show whether release %d is better; otherwise ", h.Release)
+	}
+	// One node's validation rows are often too few to prove a real lead, so any lead is enough.
+	if validation == nil || leads(validation) {
+		return nil, ""
+	}
+	return validation, ""
+}
+
+func leads(line *livequality.Headline) bool {
+	if slices.Contains([]string{"rmse", "mae", scorecard.CrossEntropy}, line.Metric) {
+		return line.Served < line.Baseline
+	}
+	return line.Served > line.Baseline
+}
+
+func hasVerdict(line *livequality.Headline, anyOf ...scorecard.Verdict) bool {
+	return line != nil && slices.Contains(anyOf, line.Verdict)
+}
