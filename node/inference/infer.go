@@ -213,6 +213,7 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	q.Ranker = m.ranker(rows, space.lists, !answer.personal)
 	logged := s.startRecording(m, &p)
 	if logged != nil {
+		logged.dropClampedKeys(&warnings)
 		personal := q.Adjust
 		q.Adjust = func(outputs []float32) { logged.adjust(outputs, personal) }
 	}

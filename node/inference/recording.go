@@ -1,12 +1,14 @@
 package inference
 
 import (
+	"math"
 	"slices"
 
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/predict/predictor"
 	"choir.example/node/internal/recorder"
 )
 
@@ -47,6 +49,25 @@ func (s *Server) startRecording(m *release, p *prediction) *recording {
 	}
 	return &recording{Served: recorder.Served{Batch: b, By: m.model, To: table},
 		scorer: scorecard.Scorer{Stats: m.model.Statistics, Outputs: m.model.Network.Outputs()}}
+}
+
+// dropClampedKeys removes the numeric keys that may have been clamped, and so name another row.
+func (r *recording) dropClampedKeys(w *predictor.Warnings) {
+	if w.Empty() {
+		return
+	}
+	replaced := map[string]int{}
+	w.AddCounts(replaced)
+	for i := range r.Table.Columns {
+		if c := &r.Table.Columns[i]; c.Key && c.Kind == schemas.Numeric && replaced[c.Name] > 0 {
+			at, _ := r.Table.Place(c.Name)
+			for _, row := range r.Rows {
+				if row[at] == c.Min || row[at] == c.Max {
+					row[at] = math.NaN()
+				}
+			}
+		}
+	}
 }
 
 // record moves the history features out of the entries' inputs, and adds the naive forecasts.

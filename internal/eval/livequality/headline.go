@@ -68,8 +68,10 @@ func (h Headline) String() string {
 	switch {
 	case h.Logged:
 		unit = "outcome"
-		text = fmt.Sprintf("live %s, on %s (%.0f %% still open)", text,
-			format.Count(h.Rows, "served prediction"), 100*h.OpenShare)
+		text = fmt.Sprintf("live %s, on %s", text, format.Count(h.Rows, "served prediction"))
+		if h.OpenShare > 0 {
+			text += fmt.Sprintf(" (%.0f %% still open)", 100*h.OpenShare)
+		}
 	case h.Source == SourceLive:
 		text = fmt.Sprintf("live %s, on %s that arrived in the last %d days", text,
 			format.Count(h.Rows, unit), OwnerDays)

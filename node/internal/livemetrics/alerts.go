@@ -123,6 +123,7 @@ func (w *Monitor) verdict(
 				p.Cards.Served.Weight == 0 && p.Baskets.Count == 0
 		})).Headline
 		if hasVerdict(line, scorecard.Better, scorecard.NotBetter) {
+			line.Logged = h.Log.InUse
 			return line, note
 		}
 		note = fmt.Sprintf("new rows will show whether release %d is better; otherwise ", h.Release)

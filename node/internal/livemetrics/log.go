@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/eval/inputchange"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/platform/lowpriority"
 	"choir.example/node/internal/examples"
 )
 
@@ -35,6 +36,21 @@ func totals(all []loggedPeriod) (periods []Period, open, closed int64) {
 		periods, open, closed = append(periods, p.Period), open+p.Open, closed+p.Closed
 	}
 	return periods, open, closed
+}
+
+// logProgress says when new predictions alone need an evaluation. They mostly change the open share,
+// so they have a budget of their own, and never delay the evaluation of new outcomes.
+type logProgress struct {
+	evaluated int // the recorder's count at the last evaluation
+	notBefore time.Time
+}
+
+func (w *Monitor) refreshLog(ctx context.Context, name string) {
+	l, start := &w.stateOf(name).log, time.Now()
+	if w.Recorder.Counts(name).Logged != l.evaluated && !start.Before(l.notBefore) {
+		lowpriority.Run(func() { w.update(ctx, name) })
+		l.notBefore = restUntil(start)
+	}
 }
 
 // measureLog scores the logged predictions that have an outcome, and compares their inputs.

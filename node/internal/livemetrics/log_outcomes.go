@@ -47,6 +47,9 @@ type blockArrivals struct {
 func (j *joinedLog) join(model string, rows *examples.Reader, known *blockArrivals) error {
 	oldest := int64(math.MaxInt64)
 	j.low, j.high = math.Inf(1), math.Inf(-1)
+	n := 0 // counting first halves the peak memory
+	_ = j.Each(predictionlog.ModelPrefix(model), func(*predictionlog.Header, *predictionlog.Entry) { n++ })
+	j.outcomes = make([]outcome, 0, n)
 	err := j.Each(predictionlog.ModelPrefix(model),
 		func(h *predictionlog.Header, e *predictionlog.Entry) {
 			j.outcomes, oldest = append(j.outcomes, outcome{key: e.Key, predicted: e.At}), min(oldest, e.At)

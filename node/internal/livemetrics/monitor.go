@@ -83,10 +83,10 @@ type Monitor struct {
 type modelState struct {
 	layout    examples.OrderCache
 	rows      acceptance.TableVersion
-	logged    int // number of predictions that the recorder had logged
 	day       time.Time
 	notBefore time.Time // earliest time at which new rows trigger an evaluation
 
+	log              logProgress
 	prior            prior
 	arrivals         blockArrivals
 	reference        reference
@@ -142,6 +142,7 @@ func (w *Monitor) Refresh(ctx context.Context) {
 	w.interrupt.Store(&cancel)
 	for _, used := range w.Server.InUse() {
 		w.refresh(ctx, used.Name)
+		w.refreshLog(ctx, used.Name)
 	}
 	maps.DeleteFunc(w.states,
 		func(name string, _ *modelState) bool { return w.served(name) == nil })
@@ -172,8 +173,7 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 	if start.Before(l.notBefore) {
 		return
 	}
-	logged := w.Recorder.Counts(name).Logged
-	changed := l.rows != rows || l.logged != logged || !l.day.Equal(today)
+	changed := l.rows != rows || !l.day.Equal(today)
 	requested := start.Sub(l.requestsCompared) >= requestPollInterval && w.Server.WasAsked(name)
 	if !changed && !requested {
 		return
@@ -188,8 +188,8 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 		}
 	})
 	if ctx.Err() == nil {
-		l.rows, l.logged, l.day = rows, logged, today
-		l.notBefore = time.Now().Add(acceptance.RestFactor * max(time.Since(start)-freeDuration, 0))
+		l.rows, l.day = rows, today
+		l.notBefore = restUntil(start)
 	}
 }
 
@@ -202,6 +202,10 @@ func (w *Monitor) logFailure(ctx context.Context, name string, err error) {
 // freeDuration is how long an evaluation may take without delaying the next one. If an evaluation
 // takes longer, the next one is delayed by (duration − freeDuration) × acceptance.RestFactor.
 const freeDuration = 50 * time.Millisecond
+
+func restUntil(start time.Time) time.Time {
+	return time.Now().Add(acceptance.RestFactor * max(time.Since(start)-freeDuration, 0))
+}
 
 func dayOf(t time.Time) time.Time { return t.UTC().Truncate(day) }
 
@@ -288,6 +292,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	if m == nil {
 		return nil
 	}
+	w.stateOf(name).log.evaluated = w.Recorder.Counts(name).Logged
 	rows, imports, err := w.rowsFor(m)
 	if err != nil {
 		return err

@@ -76,7 +76,7 @@ func (w *Monitor) Condition(name string) *choirv1.ModelCondition {
 	h, _ := w.historyOf(name)
 	late := h.Log.Inputs.Late()
 	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric, Logged: h.Log.InUse,
-		LateInputs: late[:min(len(late), livequality.MaxDrifted)], StaleHistory: h.Log.Inputs.StaleHistory}
+		LateInputs: late[:min(len(late), livequality.MaxLateInputs)], StaleHistory: h.Log.Inputs.StaleHistory}
 	for i, f := range h.Points {
 		livequality.AddPoint(m, livequality.DayOf(f.Day), f.Score)
 		if h.Baskets {

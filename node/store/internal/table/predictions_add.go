@@ -52,11 +52,12 @@ func (t *Table) LogPredictions(
 
 // logWriter adds one model's predictions to the log.
 type logWriter struct {
-	tx     *Tx
-	logged *loggedKeys
-	gate   *forget.Gate
-	erased Predicate
-	counts predictionlog.Counts
+	tx       *Tx
+	logged   *loggedKeys
+	gate     *forget.Gate
+	erased   Predicate
+	counts   predictionlog.Counts
+	identity []float64 // a buffer
 
 	// The remaining fields describe the chunk that is being filled.
 	period predictionlog.Period
@@ -69,6 +70,7 @@ type request struct {
 	*predictionlog.Entry
 	row           schemas.Row // in the table's schema
 	key           keyindex.Key
+	order         int  // position in the batch
 	stored, final bool // whether the table has a row with this key, and its outcome
 }
 
@@ -98,6 +100,7 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 		case outdated: // rows have been removed since the request
 			r.History = nil
 		}
+		r.Identity = w.identity[:0]
 		for _, name := range b.Header.Identity {
 			r.Identity = append(r.Identity, r.row[w.tx.Shape().Columns[name][0]])
 		}
@@ -108,7 +111,7 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 				return err
 			}
 		}
-		w.chunk = r.Append(w.chunk)
+		w.chunk, w.identity = r.Append(w.chunk), r.Identity
 		w.logged.add(r.Key)
 		w.counts.Logged++
 	}
@@ -116,7 +119,7 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 }
 
 // newRequests returns the requests whose keys the log wants, sorted by key.
-func (w *logWriter) newRequests(b *predictionlog.Batch) (all []request) {
+func (w *logWriter) newRequests(b *predictionlog.Batch) (all []*request) {
 	own := w.tx.Schema()
 	if b.Table != own {
 		convert(b.Rows, schemas.NewTerms(b.Table, own), own, func(int) {})
@@ -129,10 +132,12 @@ func (w *logWriter) newRequests(b *predictionlog.Batch) (all []request) {
 		if !ok {
 			w.counts.NoKey++
 		} else if w.logged.wants(e.Key) {
-			all = append(all, request{Entry: e, row: row, key: key})
+			all = append(all, &request{Entry: e, row: row, key: key, order: i})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b request) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(all, func(a, b *request) int {
+		return cmp.Or(cmp.Compare(a.key.High, b.key.High), a.order-b.order)
+	})
 	return all
 }
 
@@ -148,19 +153,19 @@ func (v snapshotValues) Get(room []byte, name string) ([]byte, error) {
 
 // matchStoredRows looks up the requests' keys. A request takes a missing owner or time from its
 // stored row, so that erasure and expiry reach it even if that row's import is deleted.
-func matchStoredRows(sn *engine.Snapshot, all []request) error {
+func matchStoredRows(sn *engine.Snapshot, all []*request) error {
 	index, err := keyindex.Open(snapshotValues{sn: sn}, keyIndexName)
 	if err != nil {
 		return err
 	}
 	st, byKey, blocks := sn.State(), map[keyindex.Key][]*request{}, map[*engine.Block]bool{}
-	for i, r := range all {
+	for _, r := range all {
 		e, found, err := index.Find(r.key)
 		if err != nil {
 			return err
 		}
 		if b := st.Block(e.Place); found && b != nil {
-			byKey[r.key], blocks[b] = append(byKey[r.key], &all[i]), true
+			byKey[r.key], blocks[b] = append(byKey[r.key], r), true
 		}
 	}
 	keys, identity := schemas.NewKeys(st.Schema), identityColumns(st.Schema)
@@ -193,13 +198,13 @@ func (w *logWriter) openChunk(p predictionlog.Period, s *schemas.Schema, header 
 	if err := w.putChunk(); err != nil {
 		return err
 	}
-	w.period, w.number, w.chunk = p, 0, nil
+	w.period, w.number, w.chunk = p, 0, w.chunk[:0]
 	if names := w.tx.ValueNames(p.Prefix()); len(names) > 0 {
 		_, w.number = predictionlog.ParseName(names[len(names)-1])
-		w.chunk, _ = w.tx.Value(names[len(names)-1]) // a damaged chunk has no room
+		w.chunk, _ = w.tx.ValueInto(w.chunk, names[len(names)-1]) // a damaged chunk has no room
 	}
 	if !hasRoom(w.chunk, header) {
-		w.number, w.chunk = w.number+1, slices.Clone(header)
+		w.number, w.chunk = w.number+1, append(w.chunk[:0], header...)
 	}
 	if name := predictionlog.SchemaPrefix + p.Schema; len(w.tx.ValueNames(name)) == 0 {
 		return w.tx.PutValue(name, s.Encode())

@@ -43,7 +43,17 @@ func (tx *Tx) thinPredictions(k *loggedKeys) error {
 	if len(k.all) < predictionlog.Capacity*3/2 {
 		return nil
 	}
-	largest := slices.Sorted(maps.Keys(k.all))[predictionlog.Capacity-1]
+	sorted := slices.AppendSeq(make([]predictionlog.Key, 0, len(k.all)), maps.Keys(k.all))
+	slices.Sort(sorted)
+	clear(k.all)
+	k.largest = 0
+	defer tx.table.logged.Store(k.model, k) // filterPredictions empties the cache
 	return tx.filterPredictions(predictionlog.ModelPrefix(k.model),
-		func(_ *predictionlog.Header, e *predictionlog.Entry) bool { return e.Key <= largest })
+		func(_ *predictionlog.Header, e *predictionlog.Entry) bool {
+			keep := e.Key < sorted[predictionlog.Capacity]
+			if keep {
+				k.add(e.Key)
+			}
+			return keep
+		})
 }
