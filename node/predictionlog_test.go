@@ -229,7 +229,7 @@ func TestOnlySharedLoggedPredictionsAreReported(t *testing.T) {
 			served.Entries = append(served.Entries, predictionlog.Entry{At: time.Now().Unix(),
 				Inputs: row[2:], Shared: []float64{.2}, Personal: row[len(row)-1:]})
 		}
-		s.recorder.Write(served)
+		s.recorder.Add(served)
 		s.close(0, 200, nil)
 		h, c := s.live.Headline("y"), s.live.Condition("y")
 		if h.Served != 1 || c.Values[0] != .5 || c.Cards[0].First[0] != .5 {

@@ -26,6 +26,9 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 	about := scoring.Describe(m.model)
 	about.Version, about.Shared = m.version, m.digest
 	_, about.Personal = s.personalModel(m)
+	if s.deps.Recorder != nil {
+		s.deps.Recorder.EndFile(m.model.Name) // an earlier file may have been interrupted
+	}
 	table, err := s.deps.table(m.model.Schema)
 	if table != nil && table.Schema() != nil {
 		about.Schema, about.Dialect = scoring.WithTableOptions(about.Schema,
@@ -151,11 +154,11 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 		return a, err
 	}
 	if logged != nil {
-		c := s.deps.Recorder.Write(&logged.Served)
-		a.Logged, a.NoKey, a.NoOwner = c.Logged, c.NoKey, c.NoOwner
-		if c.Lost > 0 {
-			a.Notes = append(a.Notes, "the node could not write its prediction log; see choir node status")
-		}
+		s.deps.Recorder.AddFromFile(&logged.Served)
+	}
+	if q.Last && s.deps.Recorder != nil {
+		s.deps.Recorder.Flush()
+		a.Log = s.deps.Recorder.EndFile(m.model.Name)
 	}
 	byOwner := map[string]int{}
 	warnings.AddCounts(byOwner)

@@ -80,6 +80,8 @@ type Batch struct {
 	Entries []Entry
 	Table   *schemas.Schema // the table's schema at the time of the requests
 	Rows    []schemas.Row   // the requests in that schema, parallel to Entries
+	// Bound is set by the table. Unless it is 0, the log is full and takes only smaller keys.
+	Bound Key
 }
 
 // Counts says what became of new predictions. It omits those that are not needed: repeated keys,

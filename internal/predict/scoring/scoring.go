@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/unavailable"
 	"choir.example/internal/predict/predictor"
@@ -108,17 +109,17 @@ type Request struct {
 	OnlyNew    bool     `json:"only_new,omitempty"`
 	// Identifiers is empty if the batch must not be logged.
 	Identifiers Identifiers `json:"identifiers,omitempty"`
+	// Last makes the node finish writing its log, and set Predictions.Log.
+	Last bool `json:"last,omitempty"`
 }
 
 // Predictions holds the results for one batch.
 type Predictions struct {
 	Outputs   []task.Tensor
-	Strangers int      // number of rows whose customer has no known history
-	Cut       int      `json:",omitempty"` // number of texts that the encoder truncated
-	Notes     []string // warnings about the request
-	// These fields count the rows that the node logged, those that lack a key, and those that name
-	// neither an owner nor a stored key.
-	Logged, NoKey, NoOwner int `json:",omitempty"`
+	Strangers int                  // number of rows whose customer has no known history
+	Cut       int                  `json:",omitempty"` // number of texts that the encoder truncated
+	Notes     []string             // warnings about the request
+	Log       predictionlog.Counts `json:",omitzero"` // for the whole file; see Request.Last
 }
 
 // Scorer computes predictions for batches of rows with one release.

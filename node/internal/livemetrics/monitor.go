@@ -141,8 +141,10 @@ func (w *Monitor) Refresh(ctx context.Context) {
 	defer cancel()
 	w.interrupt.Store(&cancel)
 	for _, used := range w.Server.InUse() {
-		w.refresh(ctx, used.Name)
-		w.refreshLog(ctx, used.Name)
+		if !w.Recorder.IsScoringFile(used.Name) {
+			w.refresh(ctx, used.Name)
+			w.refreshLog(ctx, used.Name)
+		}
 	}
 	maps.DeleteFunc(w.states,
 		func(name string, _ *modelState) bool { return w.served(name) == nil })

@@ -19,7 +19,8 @@ const (
 	writeDelay = 700 * time.Millisecond
 	// At writeBytes the queue is written at once. Beyond maxBytes new predictions are lost, which
 	// takes heavy traffic while a long import holds the table's lock.
-	writeBytes, maxBytes = 1 << 20, 16 << 20
+	writeBytes, maxBytes = 2 << 20, 12 << 20
+	fileBytes            = 3 << 20 // see AddFromFile
 )
 
 // Served holds the predictions of one request, or of several that saw the same rows.
@@ -28,7 +29,8 @@ type Served struct {
 	By *model.Model
 	To *store.Store
 
-	asOf *store.Snapshot
+	asOf     *store.Snapshot
+	fromFile bool
 }
 
 // Recorder queues and writes predictions. It is safe for concurrent use.
@@ -44,12 +46,14 @@ type Recorder struct {
 	queue  []*Served
 	bytes  int
 	counts map[string]predictionlog.Counts // by model
+	files  map[string]file                 // by model
 }
 
 // New returns a Recorder. `header` returns a release's current baseline; its calls do not overlap.
 func New(header func(*model.Model) predictionlog.Header, log *slog.Logger) *Recorder {
 	return &Recorder{header: header, log: log, waiting: make(chan struct{}, 1),
-		due: make(chan struct{}, 1), counts: map[string]predictionlog.Counts{}}
+		due: make(chan struct{}, 1), counts: map[string]predictionlog.Counts{},
+		files: map[string]file{}}
 }
 
 // Start writes the queue in the background. `stop` writes what remains.
@@ -83,7 +87,7 @@ func (r *Recorder) Add(s *Served) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.bytes > maxBytes {
-		r.count(s.Model, predictionlog.Counts{Lost: len(s.Entries)})
+		r.count(s, predictionlog.Counts{Lost: len(s.Entries)})
 		return
 	}
 	if i := slices.IndexFunc(r.queue, s.continues); i >= 0 {
@@ -102,7 +106,8 @@ func (r *Recorder) Add(s *Served) {
 }
 
 func (s *Served) continues(o *Served) bool {
-	return s.By == o.By && s.Table == o.Table && s.To.Revision() == o.asOf.Revision()
+	return s.By == o.By && s.Table == o.Table && s.fromFile == o.fromFile &&
+		s.To.Revision() == o.asOf.Revision()
 }
 
 func signal(c chan struct{}) {
@@ -110,16 +115,6 @@ func signal(c chan struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// Write is Add for a batch of a file. It waits for the table, so that no prediction is lost however
-// fast they come.
-func (r *Recorder) Write(s *Served) predictionlog.Counts {
-	s.asOf = s.To.Snapshot()
-	r.Flush()
-	r.writing.Lock()
-	defer r.writing.Unlock()
-	return r.write([]*Served{s})
 }
 
 // Flush writes the queued predictions.
@@ -130,22 +125,22 @@ func (r *Recorder) Flush() {
 	queue := r.queue
 	r.queue, r.bytes = nil, 0
 	r.mu.Unlock()
-	type target struct {
-		table *store.Store
-		model string
-	}
-	byTarget := map[target][]*Served{}
-	for _, s := range queue {
-		to := target{s.To, s.Model}
-		byTarget[to] = append(byTarget[to], s)
-	}
-	for _, all := range byTarget {
-		r.write(all)
+	for len(queue) > 0 {
+		var some, others []*Served
+		for _, s := range queue {
+			if first := queue[0]; s.To == first.To && s.Model == first.Model && s.fromFile == first.fromFile {
+				some = append(some, s)
+			} else {
+				others = append(others, s)
+			}
+		}
+		r.write(some)
+		queue = others
 	}
 }
 
 // write stores predictions of one model in one transaction.
-func (r *Recorder) write(all []*Served) predictionlog.Counts {
+func (r *Recorder) write(all []*Served) {
 	var batches []*predictionlog.Batch
 	var asOf []*store.Snapshot
 	entries := 0
@@ -164,12 +159,15 @@ func (r *Recorder) write(all []*Served) predictionlog.Counts {
 	r.failing = err != nil
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.count(all[0].Model, counts)
-	return counts
+	r.count(all[0], counts)
 }
 
-func (r *Recorder) count(name string, c predictionlog.Counts) {
-	r.counts[name] = r.counts[name].Plus(c)
+func (r *Recorder) count(s *Served, c predictionlog.Counts) {
+	r.counts[s.Model] = r.counts[s.Model].Plus(c)
+	if s.fromFile {
+		f := r.files[s.Model]
+		r.files[s.Model] = file{f.counts.Plus(c), s.Bound, f.active}
+	}
 }
 
 // Counts says what has become of a model's predictions since the node started.

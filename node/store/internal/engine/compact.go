@@ -148,7 +148,7 @@ func (db *DB) compact(old *bbolt.DB) (*bbolt.DB, error) {
 // transactions.
 func copyStore(next, old *bbolt.DB) error {
 	return old.View(func(from *bbolt.Tx) (err error) {
-		c := &copier{bolt: next}
+		c := &copier{from: from, bolt: next}
 		if c.btx, err = next.Begin(true); err != nil {
 			return err
 		}
@@ -164,6 +164,7 @@ func copyStore(next, old *bbolt.DB) error {
 }
 
 type copier struct {
+	from  *bbolt.Tx
 	bolt  *bbolt.DB
 	btx   *bbolt.Tx
 	bytes int // bytes written in the current bbolt transaction
@@ -206,6 +207,7 @@ func (c *copier) at(path [][]byte) (b *bbolt.Bucket, err error) {
 
 // next commits the current bbolt transaction and starts a new one.
 func (c *copier) next() error {
+	releaseMapping(c.from)
 	if err := c.btx.Commit(); err != nil {
 		return err
 	}

@@ -80,6 +80,9 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 		asOf = w.tx.table.Pin()
 		defer asOf.Close()
 	}
+	if len(w.logged.all) >= predictionlog.Capacity {
+		b.Bound = w.logged.largest
+	}
 	all := w.newRequests(b)
 	if err := matchStoredRows(asOf, all); err != nil {
 		return err

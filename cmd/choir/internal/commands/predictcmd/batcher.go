@@ -31,6 +31,7 @@ type batch struct {
 	ids    scoring.Identifiers // of the valid rows
 	nodes  []string            // node of each valid row, if there is a router
 	cells  []string            // raw cells of all rows
+	last   bool                // see scoring.Request.Last
 	bytes  int                 // memory that the cells use, in bytes
 }
 

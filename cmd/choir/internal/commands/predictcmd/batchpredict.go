@@ -115,7 +115,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	in.warn(skipped)
 	out.warn(t)
 	out.warnOfSkew(ctx, t, in.name)
-	printLogCounts(t.Err, out.logCounts, s.Identifiers)
+	printLogCounts(t.Err, s.finishLog(ctx), s.Identifiers)
 	return c.printSummary(t, in, s)
 }
 
@@ -253,7 +253,6 @@ type predictionWriter struct {
 	format         predictionfile.Format
 	last           batch               // holds only the layout of the last batch
 	predictions    scoring.Predictions // predictions for the last batch
-	logCounts      scoring.Predictions // sums of all batches; see addLogCounts
 	pending        []byte              // output not yet written
 	pendingRows    int                 // number of rows in the pending output
 	writtenRows    int                 // number of rows already written
@@ -283,7 +282,6 @@ func (o *predictionWriter) writeAll(ctx context.Context, batches <-chan batch) e
 		o.last, o.predictions = batch{layout: b.layout}, a
 		o.pendingRows, o.unknownOwners = o.pendingRows+len(b.rows), o.unknownOwners+a.Strangers
 		o.truncatedTexts += a.Cut
-		addLogCounts(&o.logCounts, a)
 		o.notes = mergeNotes(o.notes, a.Notes)
 		o.lacksHistory = o.lacksHistory && datasets.LackHistory(o.scorer.Schema, b.values)
 		if o.buffering && !o.started && len(o.pending) < maxBufferedBytes {

@@ -1,26 +1,43 @@
 package predictcmd
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
+	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 )
 
-func addLogCounts(sum *scoring.Predictions, a scoring.Predictions) {
-	sum.Logged, sum.NoKey, sum.NoOwner = sum.Logged+a.Logged, sum.NoKey+a.NoKey, sum.NoOwner+a.NoOwner
+// finishLog waits until the nodes have logged the file, and returns their counts.
+func (s *scorer) finishLog(ctx context.Context) (sum predictionlog.Counts) {
+	used := []*scorer{s}
+	if s.router != nil {
+		used = slices.Collect(maps.Values(s.router.scorers))
+	}
+	for _, one := range used {
+		if one.Logs {
+			a, _ := one.score(ctx, batch{last: true}) // the file is scored, so only the counts can fail
+			sum = sum.Plus(a.Log)
+		}
+	}
+	return sum
 }
 
 // printLogCounts says how many of a file's predictions entered the prediction log.
-func printLogCounts(w io.Writer, sum scoring.Predictions, identifiers []schemas.Column) {
+func printLogCounts(w io.Writer, sum predictionlog.Counts, identifiers []schemas.Column) {
 	keys := schemas.NewKeys(&schemas.Schema{Columns: identifiers})
-	if keys == nil || sum.Logged+sum.NoKey+sum.NoOwner == 0 {
+	if keys == nil || sum == (predictionlog.Counts{}) {
 		return
 	}
 	line := "logged " + format.Count(sum.Logged, "prediction")
+	if sum.Lost > 0 {
+		line += fmt.Sprintf("; %d not logged because the node could not write them", sum.Lost)
+	}
 	if sum.NoKey > 0 {
 		line += fmt.Sprintf("; %d not logged for lack of a usable key (%s)", sum.NoKey,
 			strings.Join(keys.Columns(), ", "))

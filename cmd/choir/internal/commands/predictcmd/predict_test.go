@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/scoring"
 	"choir.example/model/task"
@@ -22,19 +23,20 @@ func TestTextOmitsTheScoresOfPadding(t *testing.T) {
 
 func TestEachShopGetsTheIdentifiersOfItsRows(t *testing.T) {
 	var out strings.Builder
-	s := &scorer{Model: scoring.Model{Schema: &schemas.Schema{}}}
+	s := &scorer{Model: scoring.Model{Schema: &schemas.Schema{}, Logs: true}}
 	s.score = func(_ context.Context, b batch) (scoring.Predictions, error) {
 		n := len(b.values)
 		out.WriteString(strings.Join(b.ids["id"], "") + "|")
 		return scoring.Predictions{Outputs: []task.Tensor{{Numbers: make([]float64, n)}},
-			Logged: n, NoKey: 2 * n, NoOwner: 3 * n}, nil
+			Log: predictionlog.Counts{Logged: 1, NoKey: 2, NoOwner: 3}}, nil
 	}
 	s.router = &shopRouter{scorers: map[string]*scorer{"north": s, "south": s}}
-	a, err := s.scoreBatch(t.Context(), batch{values: make([]schemas.Row, 3),
+	_, err := s.scoreBatch(t.Context(), batch{values: make([]schemas.Row, 3),
 		nodes: []string{"north", "south", "north"}, ids: scoring.Identifiers{"id": {"a", "b", "c"}}})
-	printLogCounts(&out, a, []schemas.Column{{Name: "id", Key: true}, {Name: "at"}})
-	const want = "|ac|b|logged 3 predictions; 6 not logged for lack of a usable key (id); " +
-		"9 not logged for lack of an owner or a stored key\n"
+	printLogCounts(&out, s.finishLog(t.Context()),
+		[]schemas.Column{{Name: "id", Key: true}, {Name: "at"}})
+	const want = "|ac|b|||logged 2 predictions; 4 not logged for lack of a usable key (id); " +
+		"6 not logged for lack of an owner or a stored key\n"
 	if err != nil || out.String() != want {
 		t.Errorf("%q, %v", &out, err)
 	}

@@ -121,7 +121,7 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 	s.source = fmt.Sprintf("model %s, release %d, %s, %s", s.Name, s.Version, s.Variant, kind)
 	s.score = func(ctx context.Context, b batch) (scoring.Predictions, error) {
 		if s.Logs {
-			q.Identifiers = b.ids
+			q.Identifiers, q.Last = b.ids, b.last
 		}
 		var reply []byte
 		request := scoring.EncodeRequest(q, b.values)

@@ -176,7 +176,6 @@ func (s *scorer) scoreOn(
 		all.Notes = append(all.Notes, "node "+node+": "+note)
 	}
 	all.Cut, all.Strangers = all.Cut+a.Cut, all.Strangers+a.Strangers
-	addLogCounts(all, a)
 	return a.Outputs, nil
 }
 
