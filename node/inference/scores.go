@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
@@ -102,6 +103,9 @@ func (s *Server) scoreExclusive(
 		answers, err = s.scoreBatch(m, body)
 		return err
 	})
+	if !s.token.authorizes(r) { // the counts show which keys are stored, and who was erased
+		answers.Log = predictionlog.Counts{}
+	}
 	return answers, err
 }
 

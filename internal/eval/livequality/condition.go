@@ -30,7 +30,8 @@ func SkewHint(job string) string {
 // RemoveInputHint says how to make a recurring job train without an input. `job` may be "".
 func RemoveInputHint(job string) string {
 	return fmt.Sprintf("to retrain without it, move it from columns to ignore in schema.yaml, then "+
-		"run choir job update %s job.yaml --narrow and choir job continue %[1]s", cmp.Or(job, "JOB"))
+		"run choir job update %s job.yaml --narrow and choir job continue %[1]s (a masked, private "+
+		"or approved job instead waits for its next run)", cmp.Or(job, "JOB"))
 }
 
 // DayOf returns the UTC day of t as the number of days since 1 January 1970.
