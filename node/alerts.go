@@ -66,13 +66,16 @@ func (n *Node) staleHistory(model string, schema *schemas.Schema) (stale *Alert)
 	}
 	log, now := table.ImportLog(), n.deps.Now()
 	// As for overdue imports, a table is assumed to be complete once it is 30 days late.
-	regular := log.UsualGap() > 0 && now.Sub(log.Arrived.Time()) < log.UsualGap()+30*24*time.Hour
-	if !regular && n.server == nil {
+	interval := log.UsualGap()
+	if now.Sub(log.Arrived.Time()) >= interval+30*24*time.Hour {
+		interval = 0
+	}
+	if interval == 0 && n.server == nil {
 		return nil
 	}
 	l := n.trainer.Examples.Histories.Lookup(table, schema)
 	_ = l.With(func(x *history.Index) { // an error means damage, which has its own alert
-		if text, fix := l.Stale(x, now, regular); text != "" {
+		if text, fix := l.Stale(x, now, interval); text != "" {
 			stale = &Alert{Code: overview.History, Table: table.Schema().Name, Model: model,
 				Text: "the history of " + model + " is stale: " + text, Fix: fix}
 		}

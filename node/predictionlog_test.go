@@ -362,3 +362,80 @@ func TestAFullLogKeepsTheSmallestKeys(t *testing.T) {
 		}
 	})
 }
+
+func (s *orderShop) hasAlert(code string) bool {
+	return slices.ContainsFunc(s.alerts(), func(a Alert) bool { return a.Code == code && a.Model == "y" })
+}
+
+func TestADayOfTheLogIsReportedOnceItIsFinished(t *testing.T) {
+	for wait, closes := range map[time.Duration]func(int) bool{
+		3: func(i int) bool { return i < 800 }, 14: func(i int) bool { return i < 400 },
+	} {
+		withOrderShop(t, "", func(t *testing.T, s *orderShop) {
+			s.release(2, "promotion")
+			s.predict(0, 1000)
+			s.close(0, 1000, closes)
+			for points, days := range []time.Duration{wait - 1, 2} {
+				time.Sleep(days * 24 * time.Hour)
+				s.live.Refresh(t.Context())
+				if c := s.live.Condition("y"); len(c.Days) != points || s.hasAlert("baseline") != (points > 0) {
+					t.Error(c, s.alerts())
+				}
+			}
+			time.Sleep(24 * time.Hour)
+			s.close(0, 1000, nil)
+			if c := s.live.Condition("y"); len(c.Days) != 1 || s.live.Headline("y").Rows != 1000 {
+				t.Error(c)
+			}
+		})
+	}
+}
+
+func TestOneLoggedFileDoesNotEndMonitoring(t *testing.T) {
+	tier.Long.Require(t)
+	withOrderShop(t, "", func(t *testing.T, s *orderShop) {
+		s.predict(0, 100)
+		for d := range 13 {
+			time.Sleep(24 * time.Hour)
+			s.addLines(s.table, "id,customer,at,price,promotion,y", d*300, d*300+300, func(i int) string {
+				return fmt.Sprintf("%d,c,%s,%d,%t,%t", i, s.placed(i), i%97, i%2 == 0, i%2 == 1 != (d > 5))
+			})
+			if d == 8 && !s.hasAlert("quality") {
+				t.Error(s.alerts())
+			}
+		}
+		if c := s.live.Condition("y"); c.Logged || len(c.Days) == 0 {
+			t.Error(c)
+		}
+	})
+}
+
+func TestLogOfEarlierReleases(t *testing.T) {
+	for without, late := range map[string]bool{"": true, "promotion": false} {
+		withOrderShop(t, "", func(t *testing.T, s *orderShop) {
+			s.live.Withhold("y", 1)
+			s.predict(0, 1000)
+			s.release(2, without)
+			s.close(0, 1000, nil)
+			c := s.live.Condition("y")
+			if c.LateInputs != nil || c.Days != nil || s.hasAlert("late_input") != late || s.hasAlert("baseline") {
+				t.Error(c, s.alerts())
+			}
+		})
+	}
+}
+
+func TestLogSurvivesAClockJump(t *testing.T) {
+	for keep, want := range map[time.Duration]int{0: 10, 200 * 24 * time.Hour: 20} {
+		withOrderShop(t, "", func(t *testing.T, s *orderShop) {
+			_ = s.Tables().SetKeep(store.Keep{All: keep, Now: time.Now, Machine: time.Now})
+			fedtest.Must(s.Expire(t.Context(), true))
+			s.predict(0, 10)
+			time.Sleep(24 * time.Hour)
+			s.predict(10, 20)
+			time.Sleep(365 * 24 * time.Hour)
+			fedtest.Must(s.Tables().Expire(t.Context(), store.Sweep{Destroy: true, Ran: time.Hour}))
+			s.wantLogged(want)
+		})
+	}
+}

@@ -16,7 +16,8 @@ func LateInputs(model, job string, inputs []string) Alert {
 	if len(inputs) > 1 {
 		subject, fix = "inputs %s of %s change", "for each input: "+fix
 	}
-	return Alert{Code: overview.LateInput, Model: model, Fix: fix,
+	return Alert{Code: overview.LateInput, Model: model, Fix: fix + "; but if the value is known " +
+		"when you predict, send it instead",
 		Text: fmt.Sprintf(subject, strings.Join(inputs, ", "), model) + " after the prediction, " +
 			"together with the label, so the validation metric is not real"}
 }

@@ -161,7 +161,7 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 		s.deps.Recorder.AddFromFile(&logged.Served)
 	}
 	if q.Last && s.deps.Recorder != nil {
-		s.deps.Recorder.Flush()
+		s.deps.Recorder.TryFlush()
 		a.Log = s.deps.Recorder.EndFile(m.model.Name)
 	}
 	byOwner := map[string]int{}

@@ -339,7 +339,7 @@ func TestStaleNeedsRequestsOrRegularRows(t *testing.T) {
 			}
 		}
 		check := func(when string, at time.Time, regular, want bool) {
-			if text, _ := r.Stale(x, at, regular); (text != "") != want {
+			if text, _ := r.Stale(x, at, map[bool]time.Duration{true: 24 * time.Hour}[regular]); (text != "") != want {
 				t.Errorf("%s, %s: %q", settings, when, text)
 			}
 		}

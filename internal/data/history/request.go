@@ -100,16 +100,17 @@ func (s staleRequests) recentRows(now time.Time) int {
 }
 
 // Stale describes, for the node's owner, what recent requests needed and the index still lacks. If
-// rows arrive regularly, it also checks the present. The text is empty if nothing is missing.
-func (r *Recipe) Stale(x *Index, now time.Time, regular bool) (text, fix string) {
+// rows arrive at a regular interval, it also checks what the last import should have brought. The
+// text is empty if nothing is missing.
+func (r *Recipe) Stale(x *Index, now time.Time, interval time.Duration) (text, fix string) {
 	const minRows = 50 // so that trying a model on an old file raises no alert
 	if x.stale.recentRows(now) >= minRows {
 		text, fix = r.staleness(x, x.stale.at)
 	}
-	if text != "" || !regular {
+	if text != "" || interval == 0 {
 		return text, fix
 	}
-	at := now.Unix()
+	at := now.Unix() - max(int64(interval.Seconds())-day, 0)
 	if r.season > 0 { // a step's total is exported only after the step has ended
 		at -= max(r.step, day)
 	}

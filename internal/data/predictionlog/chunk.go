@@ -64,7 +64,8 @@ func writeNumbers(w *canon.Writer, all []float64) {
 	w.Uint(uint64(len(all)))
 	for i := 0; i < len(all); i++ {
 		w.Uint(bits.ReverseBytes64(math.Float64bits(all[i])))
-		if first := i; math.Float64bits(all[i]) == 0 {
+		if math.Float64bits(all[i]) == 0 {
+			first := i
 			for i+1 < len(all) && math.Float64bits(all[i+1]) == 0 {
 				i++
 			}

@@ -84,10 +84,11 @@ type Batch struct {
 	Bound Key
 }
 
-// Counts says what became of new predictions. It omits those that are not needed: repeated keys,
-// known outcomes, erased or expired rows, and keys outside the sample.
+// Counts says what became of new predictions. It omits repeated keys, erased or expired rows,
+// and keys outside the sample.
 type Counts struct {
 	Logged  int `json:"logged"`
+	Known   int `json:"known,omitempty"` // the table already had the outcome
 	NoKey   int `json:"no_key,omitempty"`
 	NoOwner int `json:"no_owner,omitempty"` // named neither an owner nor a stored key
 	Lost    int `json:"lost,omitempty"`     // could not be written
@@ -95,5 +96,6 @@ type Counts struct {
 
 // Plus returns the sum of both counts.
 func (c Counts) Plus(o Counts) Counts {
-	return Counts{c.Logged + o.Logged, c.NoKey + o.NoKey, c.NoOwner + o.NoOwner, c.Lost + o.Lost}
+	return Counts{c.Logged + o.Logged, c.Known + o.Known, c.NoKey + o.NoKey, c.NoOwner + o.NoOwner,
+		c.Lost + o.Lost}
 }

@@ -21,7 +21,9 @@ const askOperator = "; to change or rerun the job, ask the operator who invited 
 // model's result on the node's validation rows, and may be nil.
 func (w *Monitor) Alerts(name, table string, validation *livequality.Headline) []alerts.Alert {
 	h, _ := w.historyOf(name)
-	return w.alertsOf(h, w.Condition(name), table, validation)
+	m := w.Condition(name)
+	h.Log.addInputs(m)
+	return w.alertsOf(h, m, table, validation)
 }
 
 func (w *Monitor) alertsOf(
@@ -38,7 +40,12 @@ func (w *Monitor) alertsOf(
 	if m.StaleHistory {
 		all = append(all, alerts.StaleHistory(m.Model))
 	}
-	for _, d := range w.degradations(h, periods) {
+	drops := w.degradations(h, periods)
+	// A node that scores files only now and then must notice a drop in between.
+	if drops == nil && h.Log.InUse && h.hasRowsAfter(h.Log.LastOutcome) {
+		drops = w.degradations(h, h.all())
+	}
+	for _, d := range drops {
 		all = append(all, alerts.Alert{Code: overview.Quality, Model: m.Model,
 			Text: "model " + m.Model + ": " + d.Text,
 			Fix: "check what has changed in the rows or their labels; if they are correct, the job " +

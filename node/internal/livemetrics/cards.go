@@ -55,7 +55,7 @@ func (g *scorer) updatePrior(
 		return nil
 	}
 	p := prior{g.release, until, from.Snapshot(), scorecard.NewKnown(g.release.Schema), nil}
-	if g.evaluator.Adapts(g.release) {
+	if g.adapts {
 		p.offset = g.NewOffset()
 	}
 	basis := g.evaluator.Basis(g.release.Name)

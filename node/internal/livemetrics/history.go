@@ -45,10 +45,10 @@ type history struct {
 	Withheld uint64 `json:"withheld,omitempty"`
 
 	Log logResults `json:"log,omitzero"`
-	// Fixed is the newest release that removed a late input.
+	// Fixed is the oldest release whose logged predictions may raise alerts; see noteRemovedInputs.
 	Fixed uint64 `json:"fixed,omitempty"`
-	// Outcomes that arrived up to these Unix times may be part of a point already. Reported has a time
-	// for each period of the log, and ReportedUntil applies to all.
+	// Reported has, for each period of the log, the Unix time of the last reported prediction.
+	// Outcomes that arrived up to ReportedUntil may have been reported as imported rows.
 	Reported      map[string]int64 `json:"reported,omitempty"`
 	ReportedUntil int64            `json:"reported_until,omitempty"`
 
@@ -151,6 +151,9 @@ func (h *history) expire(now time.Time, last examples.Mark) {
 	if h.Mark.Arrived > horizon {
 		marks := []examples.Mark{h.Mark, h.FutureMark}
 		h.Mark, h.FutureMark = last, slices.MaxFunc(marks, examples.Mark.Compare)
+	}
+	if h.ReportedUntil > horizon {
+		h.ReportedUntil = now.Unix()
 	}
 	h.moveMark(examples.EndOf(oldest))
 	h.drop(oldest.After)

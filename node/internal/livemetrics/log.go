@@ -6,11 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/inputchange"
 	"choir.example/internal/eval/livequality"
-	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/node/internal/examples"
 )
@@ -23,6 +21,10 @@ type logResults struct {
 	InUse   bool               `json:"in_use,omitempty"`
 	Periods []loggedPeriod     `json:"periods,omitempty"`
 	Inputs  inputchange.Result `json:"inputs,omitzero"`
+	// InputsDigest identifies the release and the outcomes behind Inputs.
+	InputsDigest uint64 `json:"inputs_digest,omitempty"`
+	// LastOutcome is the day on which the newest outcome of a logged prediction arrived.
+	LastOutcome time.Time `json:"last_outcome,omitzero"`
 }
 
 // recent returns the periods whose outcomes arrived in the last laterDays days.
@@ -66,21 +68,54 @@ func (w *Monitor) measureLog(ctx context.Context, g *scorer, rows *examples.Read
 	if err != nil {
 		return err
 	}
-	for _, of := range j.Periods(predictionlog.ModelPrefix(name)) {
-		p, err := j.score(of, func(*outcome) bool { return true })
-		if err != nil {
-			return err
-		}
-		next.Periods = append(next.Periods, p)
-	}
-	recent := next.recent(table.Now())
-	_, _, closed := totals(recent)
-	next.InUse = closed >= livequality.MinRows
-	if next.Inputs, err = w.compareInputs(g, j, recent); err != nil {
+	if next.Periods, err = h.scorePeriods(j); err != nil {
 		return err
 	}
+	recent := next.recent(table.Now())
+	next.InputsDigest = g.version
+	for _, p := range recent {
+		next.InputsDigest += p.Digest + uint64(p.Finished.Unix())
+		if last := dayOf(time.Unix(p.lastOutcome, 0)); last.After(next.LastOutcome) {
+			next.LastOutcome = last
+		}
+	}
+	_, _, closed := totals(recent)
+	next.InUse = closed >= livequality.MinRows &&
+		!h.hasRowsAfter(next.LastOutcome.Add(livequality.RecentDays*day))
+	next.Inputs = h.Log.Inputs
+	if next.InputsDigest != h.Log.InputsDigest {
+		var inputs inputchange.Result
+		if inputs, err = w.compareInputs(g, j, recent); err == nil {
+			next.Inputs = inputs
+		} else {
+			next.InputsDigest = 0
+		}
+	}
 	h.setLog(next)
-	return h.addLoggedPoint(j, dayOf(table.Now()))
+	h.noteRemovedInputs(j, g.release.Schema)
+	return cmp.Or(h.addLoggedPoint(j, dayOf(table.Now())), err, j.damage)
+}
+
+// scorePeriods scores the periods whose outcomes have changed, and keeps the scores of the others.
+func (h history) scorePeriods(j *joinedLog) (all []loggedPeriod, err error) {
+	all = j.summarise()
+	for i := 0; err == nil && i < len(all); i++ {
+		p := &all[i]
+		k := slices.IndexFunc(h.Log.Periods, func(old loggedPeriod) bool {
+			return old.Digest == p.Digest && old.Release == p.Release && old.Day.Equal(p.Day)
+		})
+		if k >= 0 {
+			p.Period = h.Log.Periods[k].Period
+		} else if p.Closed > 0 {
+			p.Period, err = j.score(p.source, func(*outcome) bool { return true })
+		}
+	}
+	return all, err
+}
+
+// hasRowsAfter reports whether labelled rows have arrived on a later day.
+func (h history) hasRowsAfter(d time.Time) bool {
+	return slices.ContainsFunc(h.all(), func(p Period) bool { return p.Day.After(d) })
 }
 
 func (h *history) setLog(next logResults) {
@@ -94,82 +129,18 @@ func (h *history) setLog(next logResults) {
 	h.Log = next
 }
 
-// dropLateInputs notices when a new release lacks a late input. The predictions of earlier releases
-// then raise no more alerts, because their cause is fixed.
-func (h *history) dropLateInputs(s *schemas.Schema) {
-	for _, name := range h.Log.Inputs.Late() {
-		if schemas.ColumnIndex(s, name) < 0 {
-			h.Fixed, h.Points = h.Release, nil
-		}
+// noteRemovedInputs finds the releases that had an input which the served one lacks. Their
+// predictions raise no more alerts: the input may have been late, even if only another node saw it.
+func (h *history) noteRemovedInputs(j *joinedLog, served *schemas.Schema) {
+	removed := func(c schemas.Column) bool {
+		return c.Feature() && schemas.ColumnIndex(served, c.Name) < 0
 	}
-}
-
-func (h history) isSettled(p loggedPeriod) bool { return !p.isMostlyOpen() && p.Release >= h.Fixed }
-
-// settled returns the periods that may raise a quality alert, by the day of their outcomes.
-func (h history) settled() (all []Period) {
-	if !h.Log.InUse {
-		return h.all()
-	}
-	for _, p := range h.Log.Periods {
-		if h.isSettled(p) {
-			p.Day = p.Known
-			all = append(all, p.Period)
-		}
-	}
-	slices.SortStableFunc(all, func(a, b Period) int { return a.Day.Compare(b.Day) })
-	return all
-}
-
-// addLoggedPoint is addPoint for the outcomes of settled periods that no earlier point includes.
-func (h *history) addLoggedPoint(j *joinedLog, today time.Time) error {
-	if !h.Log.InUse || !today.After(h.LastPointDay) {
-		return nil
-	}
-	next, reported := point{Day: today}, map[string]int64{}
-	for _, whole := range h.Log.Periods {
-		id := whole.source.Prefix()
-		until := max(h.Reported[id], h.ReportedUntil)
-		reported[id] = until
-		if !h.isSettled(whole) || whole.Release <= h.Withheld || whole.newest <= until {
+	for _, p := range j.periods {
+		if p.Release < h.Fixed || p.Release >= h.Release {
 			continue
 		}
-		p, err := j.score(whole.source,
-			func(o *outcome) bool { return !o.held && o.firstArrived > until })
-		if err != nil {
-			return err
-		}
-		if p.Shared.Weight > 0 {
-			next = point{today, next.Score.Plus(p.Shared), p.Release, next.Card.plus(p.reported)}
-			reported[id] = whole.newest
+		if s := j.schemaOf(p); s != nil && slices.ContainsFunc(s.Columns, removed) {
+			h.Fixed, h.Points = p.Release+1, nil
 		}
 	}
-	if next.Score.Sufficient() {
-		h.Reported = reported
-		h.appendPoint(next)
-	}
-	return nil
-}
-
-// loggedHeadline returns the result of the recent logged predictions, or nil for too few. Early
-// outcomes are not typical, so mostly open periods count only if there are no others.
-func (h history) loggedHeadline(now time.Time) *livequality.Headline {
-	of := func(some []loggedPeriod) *livequality.Headline {
-		periods, open, closed := totals(some)
-		line := h.worstRecord(periods).Headline
-		if line != nil {
-			line.Logged, line.OpenShare = true, float64(open)/float64(open+closed)
-		}
-		return line
-	}
-	settled := slices.DeleteFunc(h.Log.recent(now), func(p loggedPeriod) bool { return !h.isSettled(p) })
-	closed := slices.DeleteFunc(h.Log.recent(now), loggedPeriod.isMostlyOpen)
-	if line := cmp.Or(of(settled), of(closed)); line != nil {
-		return line
-	}
-	line := of(h.Log.recent(now))
-	if line != nil {
-		line.Verdict = scorecard.TooFewRows
-	}
-	return line
 }

@@ -20,6 +20,7 @@ const (
 	// alert ends soon after its cause. Each class of a boolean label counts separately.
 	enoughPairs, maxPairs = 400, 2048
 	maxPairValues         = 1 << 19 // limits the memory for wide rows
+	maxEncodedPairs       = 200     // limits the time for texts
 )
 
 // pair is a logged prediction with an outcome.
@@ -31,21 +32,31 @@ type pair struct {
 
 // samplePairs returns some of the newest predictions that have an outcome, and that outcome's block.
 func (j *joinedLog) samplePairs(
-	periods []loggedPeriod, width int,
+	periods []loggedPeriod, current *schemas.Schema,
 ) (pairs map[predictionlog.Key]pair, blocks []int32, _ error) {
-	limit, taken := min(max(maxPairValues/width, livequality.MinRows), maxPairs), []int{0}
+	limit, taken := min(max(maxPairValues/current.Values(), livequality.MinRows), maxPairs), []int{0}
 	if j.table.Schema().LabelColumn().Kind == schemas.Boolean {
 		taken = []int{0, 0}
 	}
+	if vectors.NeedsEncoder(current) {
+		limit = min(limit, maxEncodedPairs)
+	}
 	pairs = map[predictionlog.Key]pair{}
-	for _, p := range slices.Backward(periods) {
+	// Read the finished periods first, because early outcomes may all have one label.
+	isFinished := func(p loggedPeriod) bool { return !p.Finished.IsZero() }
+	ordered := slices.Concat(slices.DeleteFunc(slices.Clone(periods), isFinished),
+		slices.DeleteFunc(slices.Clone(periods), func(p loggedPeriod) bool { return !isFinished(p) }))
+	for _, p := range slices.Backward(ordered) {
 		release := j.schemaOf(p.source)
-		err := j.Each(p.source.Prefix(), func(_ *predictionlog.Header, e *predictionlog.Entry) {
+		err := j.each(p.source, func(_ *predictionlog.Header, e *predictionlog.Entry) {
 			o, class := j.outcomeOf(e.Key), 0
+			if o == nil || o.arrived == 0 || o.held {
+				return
+			}
 			if len(taken) == 2 {
 				class = int(o.label)
 			}
-			if release != nil && o.arrived != 0 && !o.held && taken[class] < limit {
+			if release != nil && taken[class] < limit {
 				pairs[e.Key] = pair{release, slices.Clone(e.Inputs), slices.Clone(e.History)}
 				blocks = append(blocks, o.block)
 				taken[class]++
@@ -68,7 +79,7 @@ func (w *Monitor) compareInputs(
 	g *scorer, j *joinedLog, periods []loggedPeriod,
 ) (r inputchange.Result, _ error) {
 	own, current := j.table.Schema(), g.release.Schema
-	pairs, blocks, err := j.samplePairs(periods, current.Values())
+	pairs, blocks, err := j.samplePairs(periods, current)
 	if err != nil || len(pairs) < livequality.MinRows {
 		return r, err
 	}

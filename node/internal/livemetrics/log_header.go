@@ -10,20 +10,20 @@ import (
 	"choir.example/model"
 )
 
-// cachedHeader is the baseline of one release on one day.
+// cachedHeader is the baseline of one release.
 type cachedHeader struct {
 	predictionlog.Header
 	release *schemas.Statistics // identifies the release without keeping its weights
-	day     time.Time
+	expires time.Time
 }
 
 // LogHeader returns the baseline to log with a release's predictions. Calls must not overlap.
 func (w *Monitor) LogHeader(m *model.Model) predictionlog.Header {
-	c := cachedHeader{release: m.Statistics, day: dayOf(w.Now())}
-	if old := w.headers[m.Name]; old.release == c.release && old.day.Equal(c.day) {
+	c := cachedHeader{release: m.Statistics, expires: dayOf(w.Now()).Add(day)}
+	if old := w.headers[m.Name]; old.release == c.release && w.Now().Before(old.expires) {
 		return old.Header
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout/2)
 	defer cancel()
 	// Without readable rows, the baseline is the federation's mean, or equal frequencies.
 	p := &prior{known: scorecard.NewKnown(m.Schema)}
@@ -31,7 +31,11 @@ func (w *Monitor) LogHeader(m *model.Model) predictionlog.Header {
 	if err == nil {
 		err = g.readPrior(ctx)
 	}
-	w.logFailure(ctx, m.Name, err)
+	if err != nil {
+		// The labels alone are fast to read, even with an encoder. An erasure needs a retry anyway.
+		g.adapts, c.expires = false, w.Now().Add(time.Hour)
+		w.logFailure(context.Background(), m.Name, g.readPrior(context.Background()))
+	}
 	c.Constant = g.ConstantAnswer(p.known)
 	if p.offset != nil {
 		c.Mean = p.offset.Mean()

@@ -21,7 +21,7 @@ type outcome struct {
 	// correction does not change firstArrived.
 	arrived, firstArrived int64
 	label                 float64 // in the table's schema
-	block                 int32
+	period, block         int32
 	group, cluster        int32 // see schemas.GroupCounter
 	held                  bool  // in the test split, whose results stay on the node
 }
@@ -32,6 +32,8 @@ type joinedLog struct {
 	predictionlog.Log
 	table    *store.Snapshot
 	pause    func() error
+	periods  []predictionlog.Period
+	damage   error     // of the first unreadable chunk
 	outcomes []outcome // sorted by key
 	// low and high bound the predicted numbers and the labels.
 	low, high float64
@@ -44,23 +46,42 @@ type blockArrivals struct {
 	latest map[store.BlockVersion]int64
 }
 
-func (j *joinedLog) join(model string, rows *examples.Reader, known *blockArrivals) error {
-	oldest := int64(math.MaxInt64)
-	j.low, j.high = math.Inf(1), math.Inf(-1)
-	n := 0 // counting first halves the peak memory
-	_ = j.Each(predictionlog.ModelPrefix(model), func(*predictionlog.Header, *predictionlog.Entry) { n++ })
-	j.outcomes = make([]outcome, 0, n)
-	err := j.Each(predictionlog.ModelPrefix(model),
-		func(h *predictionlog.Header, e *predictionlog.Entry) {
-			j.outcomes, oldest = append(j.outcomes, outcome{key: e.Key, predicted: e.At}), min(oldest, e.At)
+// readKeys fills j.outcomes with open predictions, and returns the time of the oldest.
+func (j *joinedLog) readKeys(model string) (oldest int64, _ error) {
+	prefix, n := predictionlog.ModelPrefix(model), 0
+	// Counting first halves the peak memory.
+	j.damage = j.Each(prefix, func(*predictionlog.Header, *predictionlog.Entry) { n++ })
+	j.periods, j.outcomes = j.Periods(prefix), make([]outcome, 0, n)
+	oldest, j.low, j.high = math.MaxInt64, math.Inf(1), math.Inf(-1)
+	for i, of := range j.periods {
+		err := j.each(of, func(h *predictionlog.Header, e *predictionlog.Entry) {
+			j.outcomes = append(j.outcomes, outcome{key: e.Key, predicted: e.At, period: int32(i)})
+			oldest = min(oldest, e.At)
 			j.cover(e.Shared[0], e.Served()[0], h.Constant[0])
 			j.cover(e.Naive...)
 			j.cover(h.Mean...)
 		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	slices.SortFunc(j.outcomes, func(a, b outcome) int { return cmp.Compare(a.key, b.key) })
+	return oldest, nil
+}
+
+// each visits a period's entries. It skips damaged chunks; see joinedLog.damage.
+func (j *joinedLog) each(
+	of predictionlog.Period, do func(*predictionlog.Header, *predictionlog.Entry),
+) error {
+	_ = j.Each(of.Prefix(), do)
+	return cmp.Or(j.table.Err(), j.pause())
+}
+
+func (j *joinedLog) join(model string, rows *examples.Reader, known *blockArrivals) error {
+	oldest, err := j.readKeys(model)
 	if err != nil || len(j.outcomes) == 0 {
 		return err
 	}
-	slices.SortFunc(j.outcomes, func(a, b outcome) int { return cmp.Compare(a.key, b.key) })
 	own := *j.table.Schema()
 	own.SplitBy = rows.DatedSchema().SplitBy
 	groups, clusters := schemas.NewGroupCounter(&own), schemas.NewClusterCounter(&own)
@@ -88,8 +109,8 @@ func (j *joinedLog) join(model string, rows *examples.Reader, known *blockArriva
 			}
 			key, _ := predictionlog.KeyOf(keys, row)
 			if o := j.outcomeOf(key); o != nil && arrived >= o.predicted {
-				*o = outcome{key, o.predicted, arrived, examples.ArrivalOf(m), row[label], int32(block),
-					int32(groups.Add(row)), int32(clusters.Add(row)), m.Part == store.Held}
+				*o = outcome{key, o.predicted, arrived, examples.ArrivalOf(m), row[label], o.period,
+					int32(block), int32(groups.Add(row)), int32(clusters.Add(row)), m.Part == store.Held}
 				j.cover(o.label)
 			}
 		}

@@ -3,7 +3,6 @@ package livemetrics
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	features "choir.example/internal/data/history"
 	"choir.example/internal/data/predictionlog"
@@ -11,45 +10,23 @@ import (
 	"choir.example/internal/eval/scorecard"
 )
 
-// loggedPeriod holds the scores of the predictions that one release made on one day. They are not
-// grouped by the day of the outcome, because each class has its own delay.
-type loggedPeriod struct {
-	Period
-	Open   int64 `json:"open"`
-	Closed int64 `json:"closed"`
-	// Known is the day on which the outcomes arrived, on average.
-	Known time.Time `json:"known,omitzero"`
-
-	source predictionlog.Period
-	newest int64 // the latest outcome.firstArrived
-}
-
-func (p loggedPeriod) isMostlyOpen() bool { return p.Open > p.Closed }
-
 // score scores those of a period's predictions whose outcomes `wanted` selects.
-func (j *joinedLog) score(of predictionlog.Period, wanted func(*outcome) bool) (loggedPeriod, error) {
-	p := loggedPeriod{Period: Period{Day: of.Day, Release: of.Release}, source: of}
-	release := j.schemaOf(of)
+func (j *joinedLog) score(of predictionlog.Period, wanted func(*outcome) bool) (Period, error) {
+	p, release := Period{Day: of.Day, Release: of.Release}, j.schemaOf(of)
 	if release == nil {
-		return p, nil
+		return p, j.table.Err()
 	}
 	sheet, err := j.newAnswerSheet(release)
 	if err = cmp.Or(err, j.pause()); err != nil {
 		return p, err
 	}
-	var arrivals int64
-	err = j.Each(of.Prefix(), func(h *predictionlog.Header, e *predictionlog.Entry) {
-		if o := j.outcomeOf(e.Key); o.arrived == 0 {
-			p.Open++
-		} else if wanted(o) {
-			p.Closed, p.newest = p.Closed+1, max(p.newest, o.firstArrived)
-			arrivals += max(o.firstArrived, o.predicted)
+	err = j.each(of, func(h *predictionlog.Header, e *predictionlog.Entry) {
+		if o := j.outcomeOf(e.Key); o != nil && o.arrived != 0 && wanted(o) {
 			sheet.add(h, e, o)
 		}
 	})
-	if p.Closed > 0 {
-		p.Known = dayOf(time.Unix(arrivals/p.Closed, 0))
-		sheet.finish(&p.Period)
+	if sheet.sheet != nil {
+		sheet.finish(&p)
 	}
 	return p, err
 }

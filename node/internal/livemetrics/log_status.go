@@ -45,8 +45,7 @@ func (l *LogStatus) lines(scored, all bool) (lines []string) {
 	case scored && !l.Enabled:
 		lines = append(lines, rescored+"for those, the table needs a key and logPredictions: true")
 	case scored && !l.InUse:
-		lines = append(lines, fmt.Sprintf("%sfewer than %d logged predictions have a recent outcome",
-			rescored, livequality.MinRows))
+		lines = append(lines, rescored+"too few logged predictions have a recent outcome")
 	}
 	if l.Predictions > 0 {
 		line := fmt.Sprintf("the log has %s, of which %.0f %% are still open",
@@ -62,7 +61,8 @@ func (l *LogStatus) lines(scored, all bool) (lines []string) {
 				format.Count(n, "prediction"), why))
 		}
 	}
-	skipped(l.SinceStart.NoKey, "the request lacked the table's key")
+	skipped(l.SinceStart.Known, "the table already had the outcome")
+	skipped(l.SinceStart.NoKey, "the request lacked a usable key")
 	skipped(l.SinceStart.NoOwner, "the request named neither an owner nor a stored key")
 	skipped(l.SinceStart.Lost, "the table was busy or could not be written")
 	const maxChanges = 5

@@ -325,7 +325,6 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	if h.Release != version {
 		h.Release, h.ReleaseMark = version, h.Mark
 		h.dropOtherColumns(m.Schema)
-		h.dropLateInputs(m.Schema)
 	}
 	h.setMetric(g.Task.Figures()[0], predictor.IsBaskets(m))
 	h.syncImports(imports)

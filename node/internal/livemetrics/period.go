@@ -67,6 +67,7 @@ type scorer struct {
 	predictor *checkedPredictor
 	personal  *personal.Model // nil if the node has no personal model
 	local     *model.Model    // nil if the node has no local model
+	adapts    bool            // whether the node personalises the release
 	pause     func()
 	evaluator *acceptance.Evaluator
 }
@@ -79,6 +80,7 @@ func (w *Monitor) newScorer(m *model.Model, version uint64, p *prior) (g scorer,
 	}
 	g.pause, g.predictor = w.Server.Pauser(), &checkedPredictor{Predictor: w.Server.Predictor(m)}
 	g.personal, g.local = w.Evaluator.PersonalModel(m), w.Evaluator.LocalModel(m)
+	g.adapts = w.Evaluator.Adapts(m)
 	g.Scorer, err = scorecard.For(m)
 	return g, err
 }

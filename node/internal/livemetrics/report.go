@@ -74,9 +74,11 @@ func (h *history) appendPoint(next point) {
 // check that the node may report information about its rows.
 func (w *Monitor) Condition(name string) *choirv1.ModelCondition {
 	h, _ := w.historyOf(name)
-	late := h.Log.Inputs.Late()
-	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric, Logged: h.Log.InUse,
-		LateInputs: late[:min(len(late), livequality.MaxLateInputs)], StaleHistory: h.Log.Inputs.StaleHistory}
+	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric, Logged: h.Log.InUse}
+	withheld := func(p loggedPeriod) bool { return p.Release <= h.Withheld }
+	if !slices.ContainsFunc(h.Log.recent(w.Now()), withheld) {
+		h.Log.addInputs(m)
+	}
 	for i, f := range h.Points {
 		livequality.AddPoint(m, livequality.DayOf(f.Day), f.Score)
 		if h.Baskets {

@@ -23,7 +23,7 @@ func (r *Recorder) AddFromFile(s *Served) {
 	r.files[s.Model] = f
 	r.mu.Unlock()
 	if long {
-		r.Flush()
+		r.TryFlush()
 	}
 	if f.bound > 0 {
 		s.keepBelow(f.bound)
@@ -31,6 +31,19 @@ func (r *Recorder) AddFromFile(s *Served) {
 	if len(s.Entries) > 0 {
 		s.fromFile = true
 		r.Add(s)
+	}
+}
+
+// TryFlush is like Flush, but stops waiting for a busy table well before a client would time out.
+func (r *Recorder) TryFlush() {
+	done := make(chan struct{})
+	go func() { // it ends at the latest with the final Flush of Start
+		defer close(done)
+		r.Flush()
+	}()
+	select {
+	case <-done:
+	case <-time.After(10 * time.Second):
 	}
 }
 

@@ -20,9 +20,9 @@ import (
 type TableFlag struct {
 	Table string `help:"The table to use. Required if the node has several tables, unless a schema or an imported file's columns identify it." placeholder:"NAME"`
 
-	// MayShare lets a schema that only widens a table also mark its existing columns as shareable,
+	// OwnSchema lets a schema that only widens a table also mark its existing columns as shareable,
 	// and turn its prediction log on or off.
-	MayShare bool `kong:"-"`
+	OwnSchema bool `kong:"-"`
 }
 
 // TableHint adds a hint to an error about the choice of a table.
@@ -94,7 +94,7 @@ func (f TableFlag) setSchema(
 		if widen && noCustomers && schemas.CustomerColumn(schema) == "" {
 			schema.NoCustomers = true
 		}
-		if widen && !f.MayShare {
+		if widen && !f.OwnSchema {
 			keepUnshared(t, held, schema)
 		}
 		if widen {
@@ -104,7 +104,7 @@ func (f TableFlag) setSchema(
 				"cannot be ignored",
 				name, read[0]), ignoreHint)
 		}
-		if err == nil && widen && !f.MayShare {
+		if err == nil && widen && !f.OwnSchema {
 			schema, err = keepLogSetting(ctx, t.Err, table, schema, held.LogPredictions, hasRows(all, name))
 		}
 		if err != nil {

@@ -148,9 +148,9 @@ func (e *tableSweep) expirePredictions(ctx context.Context) error {
 	}
 	return e.source.Pass(ctx, func(pass *table.RowPass) error {
 		if _, cutoff := e.Cutoffs(e.Table); cutoff != forget.Never {
-			return pass.ExpirePredictions(e.older(pass, cutoff))
+			return pass.ExpirePredictions(e.older(pass, cutoff), min(e.Node, e.Clock.Confirmed), true)
 		}
-		return pass.ExpirePredictions(nil)
+		return pass.ExpirePredictions(nil, min(e.Node, e.Machine), e.how.Confirm)
 	})
 }
 

@@ -99,6 +99,8 @@ type Waiting struct {
 	// Unix times: when the delay of the first unreported and the first unlabelled row ended, and the
 	// time of the newest waiting row.
 	firstUnreported, firstUnlabelled, newest int64
+	// newlyUnlabelled counts the unlabelled rows whose delay ended within the last such delay.
+	newlyUnlabelled int
 }
 
 // CountWaiting counts the waiting rows of the blocks. A row is past its delay if that ended by the
@@ -108,6 +110,7 @@ func CountWaiting(
 	asOf int64,
 ) (w Waiting, complete bool) {
 	maturity, complete := schemas.NewMaturity(schema), true
+	delay := int64(schemas.LabelDelay(schema).Seconds())
 	w.firstUnreported, w.firstUnlabelled = math.MaxInt64, math.MaxInt64
 	var rows engine.Rows
 	for _, b := range withWaiting(blocks) {
@@ -129,6 +132,9 @@ func CountWaiting(
 				w.Unreported, w.firstUnreported = w.Unreported+1, min(w.firstUnreported, due)
 			default:
 				w.Unlabelled, w.firstUnlabelled = w.Unlabelled+1, min(w.firstUnlabelled, due)
+				if due > asOf-delay {
+					w.newlyUnlabelled++
+				}
 			}
 		}
 	}

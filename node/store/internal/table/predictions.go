@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"time"
 
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
@@ -97,13 +98,16 @@ func (tx *Tx) clearLoggedHistory() error {
 		})
 }
 
-// ExpirePredictions removes the predictions that have outlived the log's lifetime, destroys those
-// that the predicate selects, and commits. The predicate may be nil.
-func (pass *RowPass) ExpirePredictions(expired Predicate) error {
+// ExpirePredictions removes the predictions that have outlived the log's lifetime at `now`, destroys
+// those that the predicate selects, and commits. The predicate may be nil. Unless the time is
+// confirmed, a call removes only the oldest day, so that a clock that jumps does not empty the log.
+func (pass *RowPass) ExpirePredictions(expired Predicate, now int64, confirmed bool) error {
 	pass.SetErasure(false)
-	oldest := pass.Now().Add(-predictionlog.Lifetime(pass.Schema())).AddDate(0, 0, -1)
-	for _, p := range pass.Predictions().Periods(predictionlog.ChunkPrefix) {
-		if p.Day.Before(oldest) {
+	periods := pass.Predictions().Periods(predictionlog.ChunkPrefix)
+	slices.SortFunc(periods, func(a, b predictionlog.Period) int { return a.Day.Compare(b.Day) })
+	oldest := time.Unix(now, 0).Add(-predictionlog.Lifetime(pass.Schema())).AddDate(0, 0, -1)
+	for _, p := range periods {
+		if p.Day.Before(oldest) && (confirmed || p.Day.Equal(periods[0].Day)) {
 			pass.DropPredictions(p.Prefix())
 		}
 	}

@@ -93,7 +93,10 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 		func() string { return predictionlog.SchemaID(b.Schema) })
 	for _, r := range all {
 		switch {
-		case r.final || !w.logged.wants(r.Key):
+		case r.final:
+			w.counts.Known++
+			continue
+		case !w.logged.wants(r.Key):
 			continue
 		case len(owners) > 0 && owners.Lacks(r.row) && !r.stored:
 			w.counts.NoOwner++

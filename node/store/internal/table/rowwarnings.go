@@ -60,9 +60,12 @@ func (t *Table) labelWarnings(sn *engine.Snapshot, onlyStuck bool) (all []LabelW
 	w := t.countWaiting(sn, t.Now().Add(-min(exportInterval, schemas.LabelDelay(schema))))
 	warn(w.Unreported, w.firstUnreported <= w.newest,
 		"past the label delay whose final outcome was never reported", MaturityHint(schema))
-	warn(w.Unlabelled, w.firstUnlabelled <= w.newest, "past the label delay without a label",
+	// Some rows never get a label, such as the delivery time of a cancelled order.
+	rows, notDue := int(sn.State().Len()), w.Rows-w.Unreported-w.Unlabelled-w.Undated
+	many := 3*w.Unlabelled >= rows || notDue > 0 && 3*w.newlyUnlabelled >= notDue
+	warn(w.Unlabelled, many && w.firstUnlabelled <= w.newest, "past the label delay without a label",
 		"import the outcomes; if an empty cell means that nothing happened, the label needs filled: true")
-	warn(w.Undated, true, "without a time, so the label delay never ends", "import the times")
+	warn(w.Undated, 20*w.Undated >= rows, "without a time, so the label delay never ends", "import the times")
 	return all
 }
 

@@ -35,6 +35,9 @@ func printLogCounts(w io.Writer, sum predictionlog.Counts, identifiers []schemas
 		return
 	}
 	line := "logged " + format.Count(sum.Logged, "prediction")
+	if sum.Known > 0 {
+		line += fmt.Sprintf("; %d not logged because the table has their outcome", sum.Known)
+	}
 	if sum.Lost > 0 {
 		line += fmt.Sprintf("; %d not logged because the node could not write them", sum.Lost)
 	}

@@ -148,7 +148,7 @@ func (j *folderJob) syncTable(ctx context.Context, s *shop, reimport bool) error
 	}
 	if had.Schema != schema {
 		// The schema file is the local shops' own. Without a name, a new table becomes the default.
-		table := tableimport.TableFlag{MayShare: true}
+		table := tableimport.TableFlag{OwnSchema: true}
 		if len(j.tableJobs()) > 1 {
 			table.Table = j.schema.Name
 		}
