@@ -83,8 +83,12 @@ func (c *control) serve(n *Node) (stop func()) {
 
 func (n *Node) controlHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/status",
-		jsonHandler(func(*http.Request) (any, error) { return n.runningStatus() }))
+	mux.HandleFunc("GET /v1/status", jsonHandler(func(r *http.Request) (any, error) {
+		if r.URL.Query().Has("fresh") {
+			n.live.Hurry(r.Context())
+		}
+		return n.runningStatus()
+	}))
 	mux.HandleFunc("GET /v1/schema-changes", jsonHandler(n.handleSchemaChanges))
 	mux.HandleFunc("POST /v1/feedback", jsonHandler(n.handleFeedback))
 	mux.HandleFunc("POST /v1/leave", jsonHandler(n.handleLeave))

@@ -142,6 +142,12 @@ func (c *Controller) Status(ctx context.Context) (*Status, error) {
 	return s, c.call(ctx, http.MethodGet, "/v1/status", nil, s)
 }
 
+// FreshStatus is like Status, but first waits up to ten seconds for new outcomes to be scored.
+func (c *Controller) FreshStatus(ctx context.Context) (*Status, error) {
+	s := &Status{}
+	return s, c.call(ctx, http.MethodGet, "/v1/status?fresh", nil, s)
+}
+
 // Schema returns the schema of the node's table, or nil if there is none.
 func (c *Controller) Schema(ctx context.Context) (*schemas.Schema, error) {
 	return c.schemaAt(ctx, "schema")

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
+	"choir.example/internal/predict/scoring"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"
@@ -227,7 +230,7 @@ func TestOnlySharedLoggedPredictionsAreReported(t *testing.T) {
 		for _, row := range fedtest.Must(scratch.table.Rows(store.Train)) {
 			served.Rows = append(served.Rows, row)
 			served.Entries = append(served.Entries, predictionlog.Entry{At: time.Now().Unix(),
-				Inputs: row[2:], Shared: []float64{.2}, Personal: row[len(row)-1:]})
+				Inputs: row[2:], Shared: []float64{.2}, Personal: []float64{1e-4 + 1e-9*row[len(row)-1]}})
 		}
 		s.recorder.Add(served)
 		s.close(0, 200, nil)
@@ -438,4 +441,36 @@ func TestLogSurvivesAClockJump(t *testing.T) {
 			s.wantLogged(want)
 		})
 	}
+}
+
+func TestLogKeysWithValuesThatAreNewToTheTable(t *testing.T) {
+	withOrderShop(t, "", func(t *testing.T, s *orderShop) {
+		fedtest.Must(s.Tables().Drop("orders"))
+		s.table = fedtest.Must(s.Tables().SetSchema("", nodetest.ParseSchema(t, "{"+strings.NewReplacer(
+			`"numeric","max":99`, `"category","categories":["0"],"key":true`,
+			`"kind":"key"`, `"kind":"numeric","max":9`).Replace(orderColumns)+"}")))
+		m := s.release(2, "")
+		s.predict(0, 60)
+		q := scoring.Request{Model: s.server.InUse()[1].Digest, Last: true, Identifiers: scoring.Identifiers{
+			"id": {"70"}, "price": {"70"}, "customer": {"c"}}}
+		body := scoring.EncodeRequest(q, []schemas.Row{slices.Repeat(schemas.Row{math.NaN()}, m.Schema.Values())})
+		s.server.Handler().ServeHTTP(httptest.NewRecorder(),
+			httptest.NewRequest("POST", "/v2/models/y/scores", bytes.NewReader(body)))
+		s.close(0, 90, nil)
+		s.wantStatus("61 predictions, of which 0 % are still open")
+	})
+}
+
+func TestFreshStatusScoresNewLoggedOutcomes(t *testing.T) {
+	withOrderShop(t, "", func(t *testing.T, s *orderShop) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		defer cancel()
+		wg.Go(func() { s.live.Run(ctx) })
+		synctest.Wait()
+		s.post("feedback", map[string]any{"prediction_id": s.request(0, 1), "outcome": true})
+		s.Handler().ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/v1/status?fresh", nil))
+		s.wantStatus("1 prediction, of which 0 %")
+	})
 }

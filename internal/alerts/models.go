@@ -14,7 +14,7 @@ import (
 func LateInputs(model, job string, inputs []string) Alert {
 	subject, fix := "input %s of %s changes", livequality.RemoveInputHint(job)
 	if len(inputs) > 1 {
-		subject, fix = "inputs %s of %s change", "for each input: "+fix
+		subject, fix = "inputs %s of %s change", "remove them together: "+fix
 	}
 	return Alert{Code: overview.LateInput, Model: model, Fix: fix + "; but if the value is known " +
 		"when you predict, send it instead",
@@ -27,7 +27,7 @@ func StaleHistory(model string) Alert {
 	return Alert{Code: overview.History, Model: model,
 		Text: "predictions of " + model + " were worse because their history was incomplete",
 		Fix: "import or post the newest rows before predicting, and send the ids and the time with " +
-			"each request"}
+			"each request; the alert ends when a later day's predictions have their outcomes"}
 }
 
 // Drift collects the drift reports for one column.

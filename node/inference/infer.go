@@ -29,6 +29,7 @@ type inferRequest struct {
 	//   - binary_data_output: whether to send the outputs as binary data
 	//   - k: the number of items to recommend
 	//   - exclude, candidates, only_new: which items may be recommended
+	//   - log: false keeps the request out of the prediction log
 	//   - answer: "shared" selects the federated model instead of the personal model
 	Parameters any `json:"parameters,omitempty"`
 
@@ -211,9 +212,11 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 		return nil, err
 	}
 	q.Ranker = m.ranker(rows, space.lists, !answer.personal)
-	logged := s.startRecording(m, &p)
+	var logged *recording
+	if parameter(req.Parameters, logParameter) != false {
+		logged = s.startRecording(m, &p, nil)
+	}
 	if logged != nil {
-		logged.dropClampedKeys(&warnings)
 		personal := q.Adjust
 		q.Adjust = func(outputs []float32) { logged.adjust(outputs, personal) }
 	}

@@ -8,12 +8,12 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-const onlyNewParameter = "only_new"
+const onlyNewParameter, logParameter = "only_new", "log"
 
 // knownParameters lists the request parameters that do not cause a warning. The last two have no
 // effect, but MLServer clients send them with every request.
 var knownParameters = []string{"k", predictor.Exclude, predictor.Candidates, answerParameter,
-	onlyNewParameter, "binary_data_output", "content_type", "headers"}
+	onlyNewParameter, logParameter, "binary_data_output", "content_type", "headers"}
 
 // question converts a request's parameters to prediction options.
 func (r *inferRequest) question() (predictor.Request, error) {

@@ -1,14 +1,15 @@
 package inference
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
-	"choir.example/internal/predict/predictor"
 	"choir.example/node/internal/recorder"
 )
 
@@ -20,8 +21,9 @@ type recording struct {
 }
 
 // startRecording copies the inputs of p, which must have their history features and their original
-// texts. It returns nil if the model's table has no prediction log.
-func (s *Server) startRecording(m *release, p *prediction) *recording {
+// texts. It returns nil if the model's table has no prediction log. `grown` is nil, or the table's
+// schema with the new values of p's keys.
+func (s *Server) startRecording(m *release, p *prediction, grown *schemas.Schema) *recording {
 	if s.deps.Recorder == nil || len(p.rows) == 0 {
 		return nil
 	}
@@ -30,10 +32,13 @@ func (s *Server) startRecording(m *release, p *prediction) *recording {
 		return nil
 	}
 	b := predictionlog.Batch{Model: m.model.Name, Release: m.version, Schema: m.model.Schema,
-		Table: table.Schema(), Entries: make([]predictionlog.Entry, len(p.rows))}
+		Table: cmp.Or(grown, table.Schema()), Entries: make([]predictionlog.Entry, len(p.rows))}
 	b.Rows = s.rowsForStore(p, b.Table)
 	if b.Rows == nil {
 		return nil
+	}
+	if grown == nil {
+		restoreKeys(&b, p)
 	}
 	for i, row := range p.rows {
 		b.Entries[i] = predictionlog.Entry{At: p.at.Unix(), Inputs: slices.Clone(row)}
@@ -51,22 +56,23 @@ func (s *Server) startRecording(m *release, p *prediction) *recording {
 		scorer: scorecard.Scorer{Stats: m.model.Statistics, Outputs: m.model.Network.Outputs()}}
 }
 
-// dropClampedKeys removes the numeric keys that may have been clamped, and so name another row.
-func (r *recording) dropClampedKeys(w *predictor.Warnings) {
-	if w.Empty() {
+// restoreKeys puts back the parts of a key that are new to the table, such as a product or a high
+// line number. Parsing has replaced them.
+func restoreKeys(b *predictionlog.Batch, p *prediction) {
+	if p.rawInputs == nil {
 		return
 	}
-	replaced := map[string]int{}
-	w.AddCounts(replaced)
-	for i := range r.Table.Columns {
-		if c := &r.Table.Columns[i]; c.Key && c.Kind == schemas.Numeric && replaced[c.Name] > 0 {
-			at, _ := r.Table.Place(c.Name)
-			for _, row := range r.Rows {
-				if row[at] == c.Min || row[at] == c.Max {
-					row[at] = math.NaN()
-				}
-			}
+	sent, _ := unpackRawInputs(p.rawInputs) // they have just been packed
+	g := growth.New(b.Table)
+	for _, v := range sent {
+		k := schemas.ColumnIndex(b.Table, v.Column)
+		if k >= 0 && b.Table.Columns[k].Key && g.Set(b.Rows[v.Row], v.Column, v.Value) != nil {
+			at, _ := b.Table.Place(v.Column)
+			b.Rows[v.Row][at] = math.NaN()
 		}
+	}
+	if g.Changed() {
+		b.Table = g.Schema()
 	}
 }
 

@@ -132,7 +132,8 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 		return a, err
 	}
 	notes, cut := m.historyFeatures.complete(rows, s.deps.Now()), 0
-	logged := s.startRecording(m, new(s.identify(m, rows, q.Identifiers)))
+	p := s.identify(m, rows, q.Identifiers)
+	logged := s.startRecording(m, &p, p.extended)
 	if logged != nil {
 		scorer.Adjust = logged.adjustRows(scorer.Adjust)
 	}
@@ -184,8 +185,8 @@ func (s *Server) identify(m *release, rows []schemas.Row, ids scoring.Identifier
 	if !schemas.LogsPredictions(own) {
 		return prediction{}
 	}
-	p := prediction{model: m.outline, rows: slices.Clone(rows), count: len(rows), at: s.deps.Now(),
-		extended: own, extendedRows: ids.Rows(own, len(rows))}
+	p := prediction{model: m.outline, rows: slices.Clone(rows), count: len(rows), at: s.deps.Now()}
+	p.extended, p.extendedRows = ids.Rows(own, len(rows))
 	// rowsForStore would complete a key from the model's input, which may be clamped or filled in.
 	for _, name := range schemas.NewKeys(own).Columns() {
 		at, _ := own.Place(name)

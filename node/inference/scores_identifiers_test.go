@@ -58,7 +58,7 @@ func identified(t *testing.T, s *Server, text string) []schemas.Row {
 	if got != want || fmt.Sprint(rows) != fmt.Sprint(plain) {
 		t.Errorf("got %v %s, want %v %s", rows, got, plain, want)
 	}
-	return s.rowsForStore(&p, s.deps.Store.Schema())
+	return s.rowsForStore(&p, p.extended)
 }
 
 func TestScoredRowsAreIdentifiedAsInAnImport(t *testing.T) {
@@ -92,8 +92,8 @@ func TestUnusableIdentifiersGiveNoKey(t *testing.T) {
 	s := identifyingServer(t)
 	rows := slices.Concat(identified(t, s, "age,colour,income\n1,red,5\n"),
 		identified(t, s, "order,at,age,colour,income\n,soon,1,red,5\n1.2E+17,,1,red,5\n"+
-			"a,,1e17,red,5\nb,,1,teal,5\nNULL,,1,red,5\n"))
-	if len(rows) != 6 {
+			"a,,1e17,red,5\nNULL,,1,red,5\n"))
+	if len(rows) != 5 {
 		t.Fatalf("%d rows", len(rows))
 	}
 	for i, row := range rows {

@@ -78,7 +78,7 @@ type Batch struct {
 	Schema  *schemas.Schema // the release's
 	Header  Header
 	Entries []Entry
-	Table   *schemas.Schema // the table's schema at the time of the requests
+	Table   *schemas.Schema // the table's schema at the time, plus the keys' new values
 	Rows    []schemas.Row   // the requests in that schema, parallel to Entries
 	// Bound is set by the table. Unless it is 0, the log is full and takes only smaller keys.
 	Bound Key

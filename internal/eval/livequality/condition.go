@@ -34,6 +34,9 @@ func RemoveInputHint(job string) string {
 		"or approved job instead waits for its next run)", cmp.Or(job, "JOB"))
 }
 
+// OpenRowsHint is the advice for predictions whose rows already count as final.
+const OpenRowsHint = "if such rows are still open, set labelDelay in the table's schema"
+
 // DayOf returns the UTC day of t as the number of days since 1 January 1970.
 func DayOf(t time.Time) uint32 { return uint32(max(t.Unix(), 0) / (24 * 60 * 60)) }
 

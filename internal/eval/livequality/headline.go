@@ -37,6 +37,7 @@ type Headline struct {
 	// OpenShare is the fraction of the same days' predictions that have no outcome yet.
 	Logged    bool    `json:"logged,omitempty"`
 	OpenShare float64 `json:"open_share,omitempty"`
+	Earlier   bool    `json:"earlier_releases,omitempty"` // the served release made none of them
 }
 
 // NewHeadline converts one node's scorecard.
@@ -69,6 +70,9 @@ func (h Headline) String() string {
 	case h.Logged:
 		unit = "outcome"
 		text = fmt.Sprintf("live %s, on %s", text, format.Count(h.Rows, "served prediction"))
+		if h.Earlier {
+			text += " of earlier releases"
+		}
 		if h.OpenShare > 0 {
 			text += fmt.Sprintf(" (%.0f %% still open)", 100*h.OpenShare)
 		}

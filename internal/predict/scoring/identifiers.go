@@ -27,9 +27,9 @@ func IdentifierColumns(table *schemas.Schema) (columns []schemas.Column) {
 	return columns
 }
 
-// Rows returns n rows of a table's schema that hold only the identifiers. A number may be outside
-// its column's range. A value is missing if it is invalid, or if the table does not list it yet.
-func (ids Identifiers) Rows(table *schemas.Schema, n int) []schemas.Row {
+// Rows returns n rows that hold only the identifiers, and the table's schema with their new values.
+// An invalid value is missing.
+func (ids Identifiers) Rows(table *schemas.Schema, n int) (*schemas.Schema, []schemas.Row) {
 	width, growing := table.Values(), *table
 	rows := slices.Collect(slices.Chunk(slices.Repeat(schemas.Row{math.NaN()}, n*width), width))
 	growing.Grow = true
@@ -39,12 +39,16 @@ func (ids Identifiers) Rows(table *schemas.Schema, n int) []schemas.Row {
 		from, to := table.Place(c.Name)
 		value := make([]float64, to-from)
 		for i := 0; len(texts) == n && i < n; i++ {
-			err := growth.ReadValue(g, k, texts[i], value)
-			if err == nil && !(growth.Lists(g, k) && growth.Pending(g)) {
-				copy(rows[i][from:], value)
+			if growth.ReadValue(g, k, texts[i], value) != nil {
+				growth.Rollback(g)
+				continue
 			}
-			growth.Rollback(g)
+			copy(rows[i][from:], value)
+			growth.Commit(g)
 		}
 	}
-	return rows
+	if g.Changed() {
+		table = g.Schema()
+	}
+	return table, rows
 }

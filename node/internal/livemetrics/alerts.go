@@ -15,7 +15,7 @@ import (
 )
 
 // askOperator ends the fixes that may need a change to the job.
-const askOperator = "; to change or rerun the job, ask the operator who invited this node"
+const askOperator = "; if you do not run the job yourself, ask the operator who invited this node"
 
 // Alerts returns the owner's alerts for a model. They must stay on the node. `validation` is the
 // model's result on the node's validation rows, and may be nil.

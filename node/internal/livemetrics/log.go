@@ -140,7 +140,7 @@ func (h *history) noteRemovedInputs(j *joinedLog, served *schemas.Schema) {
 			continue
 		}
 		if s := j.schemaOf(p); s != nil && slices.ContainsFunc(s.Columns, removed) {
-			h.Fixed, h.Points = p.Release+1, nil
+			h.Fixed, h.Points, h.LastPointDay = p.Release+1, nil, time.Time{}
 		}
 	}
 }

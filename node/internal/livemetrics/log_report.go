@@ -68,6 +68,7 @@ func (h history) loggedHeadline(now time.Time) *livequality.Headline {
 		line := h.worstRecord(periods).Headline
 		if line != nil {
 			line.Logged, line.OpenShare = true, float64(open)/float64(open+closed)
+			line.Earlier = !slices.ContainsFunc(periods, func(p Period) bool { return p.Release == h.Release })
 		}
 		return line
 	}

@@ -2,6 +2,7 @@ package livemetrics
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	features "choir.example/internal/data/history"
@@ -20,11 +21,21 @@ func (j *joinedLog) score(of predictionlog.Period, wanted func(*outcome) bool) (
 	if err = cmp.Or(err, j.pause()); err != nil {
 		return p, err
 	}
-	err = j.each(of, func(h *predictionlog.Header, e *predictionlog.Entry) {
-		if o := j.outcomeOf(e.Key); o != nil && o.arrived != 0 && wanted(o) {
-			sheet.add(h, e, o)
-		}
-	})
+	each := func(do func(*predictionlog.Header, *predictionlog.Entry, *outcome)) error {
+		return j.each(of, func(h *predictionlog.Header, e *predictionlog.Entry) {
+			if o := j.outcomeOf(e.Key); o != nil && o.arrived != 0 && wanted(o) {
+				do(h, e, o)
+			}
+		})
+	}
+	if release.LabelColumn().Kind == schemas.Boolean {
+		err = each(func(_ *predictionlog.Header, e *predictionlog.Entry, _ *outcome) {
+			sheet.shared, sheet.served = append(sheet.shared, e.Shared[0]), append(sheet.served, e.Served()[0])
+		})
+		slices.Sort(sheet.shared)
+		slices.Sort(sheet.served)
+	}
+	err = cmp.Or(err, each(sheet.add))
 	if sheet.sheet != nil {
 		sheet.finish(&p)
 	}
@@ -36,6 +47,9 @@ type answerSheet struct {
 	scorecard.Scorer
 	toRelease *schemas.Terms // converts a label
 	series    bool
+	// For a boolean label, these hold all probabilities, sorted, and the rows hold quantiles instead.
+	// The metrics depend only on the order, which a sheet's histograms would lose for close values.
+	shared, served []float64
 
 	header   *predictionlog.Header // of the first entry
 	sheet    *scorecard.Sheet
@@ -71,7 +85,7 @@ func (a *answerSheet) add(h *predictionlog.Header, e *predictionlog.Entry, o *ou
 		a.header, a.sheet = h, a.NewRecordedSheet(h.Constant, a.series)
 		shared := a.Recorded(1)
 		a.models = []scorecard.Predictor{shared, a.Recorded(1 + a.Outputs), shared}
-		if len(h.Mean) > 0 {
+		if len(h.Mean) > 0 && a.shared == nil { // an offset changes no order
 			a.models[reportedAt] = a.RemoveRecordedOffset(shared, h.Constant, h.Mean)
 		}
 	}
@@ -79,6 +93,9 @@ func (a *answerSheet) add(h *predictionlog.Header, e *predictionlog.Entry, o *ou
 	if !a.toRelease.Into(row[:1], schemas.Row{o.label}) {
 		a.unlisted++
 		return
+	}
+	if a.shared != nil {
+		row[1], row[2] = quantileOf(a.shared, row[1]), quantileOf(a.served, row[2])
 	}
 	a.personal = a.personal || len(e.Personal) > 0
 	numberIn(a.groups, o.group)
@@ -91,6 +108,12 @@ func (a *answerSheet) add(h *predictionlog.Header, e *predictionlog.Entry, o *ou
 	if len(a.batch.Rows)*len(row) >= batchValues {
 		a.flush()
 	}
+}
+
+func quantileOf(sorted []float64, x float64) float64 {
+	below, _ := slices.BinarySearch(sorted, x)
+	upTo, _ := slices.BinarySearch(sorted, math.Nextafter(x, 2))
+	return float64(below+upTo) / float64(2*len(sorted))
 }
 
 func numberIn(numbers map[int32]int, id int32) int {

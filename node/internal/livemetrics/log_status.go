@@ -61,7 +61,7 @@ func (l *LogStatus) lines(scored, all bool) (lines []string) {
 				format.Count(n, "prediction"), why))
 		}
 	}
-	skipped(l.SinceStart.Known, "the table already had the outcome")
+	skipped(l.SinceStart.Known, "the table already had the outcome; "+livequality.OpenRowsHint)
 	skipped(l.SinceStart.NoKey, "the request lacked a usable key")
 	skipped(l.SinceStart.NoOwner, "the request named neither an owner nor a stored key")
 	skipped(l.SinceStart.Lost, "the table was busy or could not be written")

@@ -25,7 +25,6 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/lowpriority"
-	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/sealedfile"
 	"choir.example/model"
@@ -66,6 +65,8 @@ type Monitor struct {
 	file      sealedfile.File
 	interrupt atomic.Pointer[context.CancelFunc] // cancels the most recent Refresh
 	headers   map[string]cachedHeader            // by model; only for LogHeader
+	running   atomic.Bool
+	hurried   chan chan struct{} // see Hurry
 
 	// The `measuring` lock is held while rows are read and evaluated. It also guards `states`. Code
 	// that needs both of the Monitor's locks must acquire `measuring` before `mu`.
@@ -97,7 +98,7 @@ type modelState struct {
 func Open(dir string, box *seal.Box, deps Deps) *Monitor {
 	w := &Monitor{Deps: deps, file: sealedfile.In(dir, file, box), states: map[string]*modelState{},
 		byModel: map[string]history{}, canaries: map[string]canaryBaskets{},
-		headers: map[string]cachedHeader{}}
+		headers: map[string]cachedHeader{}, hurried: make(chan chan struct{})}
 	if err := w.file.ReadJSON(&w.byModel); err != nil {
 		w.Log.Warn("cannot read the saved live metrics; earlier days are lost",
 			"file", w.file.Path, "error", err)
@@ -112,10 +113,24 @@ func Open(dir string, box *seal.Box, deps Deps) *Monitor {
 // Run evaluates new rows until ctx is cancelled. It is busy for at most about 1 % of the time, and
 // also runs outside the node's training hours.
 func (w *Monitor) Run(ctx context.Context) {
+	w.running.Store(true)
 	for ctx.Err() == nil {
 		w.Refresh(ctx)
-		_ = pause.For(ctx, pollInterval) // the loop condition handles cancellation
+		select {
+		case <-ctx.Done():
+		case <-time.After(pollInterval):
+		case done := <-w.hurried:
+			w.Recorder.Flush()
+			w.measuring.Lock()
+			for _, l := range w.states {
+				l.notBefore, l.log.notBefore = time.Time{}, time.Time{}
+			}
+			w.measuring.Unlock()
+			w.Refresh(ctx)
+			close(done)
+		}
 	}
+	w.running.Store(false)
 	w.measuring.Lock()
 	defer w.measuring.Unlock()
 	// The node is shutting down. Finalise today's scores so that they are saved, and the node's
@@ -127,6 +142,24 @@ func (w *Monitor) Run(ctx context.Context) {
 	defer w.mu.Unlock()
 	if w.unsaved {
 		w.save()
+	}
+}
+
+// Hurry makes Run evaluate the changes now, and waits for that for up to flushTimeout.
+func (w *Monitor) Hurry(ctx context.Context) {
+	if !w.running.Load() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
+	done := make(chan struct{})
+	select {
+	case w.hurried <- done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
 	}
 }
 

@@ -106,7 +106,7 @@ func (r *Recorder) Add(s *Served) {
 }
 
 func (s *Served) continues(o *Served) bool {
-	return s.By == o.By && s.Table == o.Table && s.fromFile == o.fromFile &&
+	return s.By == o.By && s.To == o.To && s.Table == o.Table && s.fromFile == o.fromFile &&
 		s.To.Revision() == o.asOf.Revision()
 }
 

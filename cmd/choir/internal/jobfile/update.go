@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/format"
@@ -47,6 +48,9 @@ func (s *Submission) NegotiateUpdate(
 	if err := s.negotiateBacktest(ctx, to); err != nil {
 		return err
 	}
+	if err := s.keepSingleNode(ctx, to, present); err != nil {
+		return err
+	}
 	s.keepHistograms(present)
 	if err := s.keepCounts(ctx, to, present, stderr); err != nil {
 		return err
@@ -80,6 +84,20 @@ func (s *Submission) NegotiateUpdate(
 		}
 	}
 	return s.warnAboutOlderNodes(ctx, to, protocol.Of(present.Protocol), stderr)
+}
+
+// keepSingleNode keeps the minimum_cohort of 1 that choir up gives a single shop. The default would
+// stop the job, and cannot be lowered again.
+func (s *Submission) keepSingleNode(ctx context.Context, to Federation, present *choirv1.JobSpec) error {
+	if present.MinimumCohort != 1 || s.Spec.MinimumCohort != job.Defaults().MinimumCohort ||
+		yamlfile.Position(s.path, "minimum_cohort") != s.path {
+		return nil
+	}
+	fleet, err := to.NodesBelowProtocol(ctx, protocol.Current)
+	if fleet.GetNodes() == 1 {
+		s.file.MinimumCohort = 1
+	}
+	return err
 }
 
 // warnAboutOlderNodes prints a warning if an update raises the job's protocol version and some

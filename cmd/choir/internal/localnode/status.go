@@ -17,6 +17,18 @@ import (
 // Status returns the node's status. It queries a running node, or reads the directory of a stopped
 // one.
 func Status(ctx context.Context, t *cli.Terminal, file File) (*node.Status, error) {
+	return status(ctx, t, file, (*node.Controller).Status)
+}
+
+// FreshStatus is like Status, but a running node first scores its new outcomes.
+func FreshStatus(ctx context.Context, t *cli.Terminal, file File) (*node.Status, error) {
+	return status(ctx, t, file, (*node.Controller).FreshStatus)
+}
+
+func status(
+	ctx context.Context, t *cli.Terminal, file File,
+	ask func(*node.Controller, context.Context) (*node.Status, error),
+) (*node.Status, error) {
 	var n *node.Node
 	control, err := connect(ctx, file.Dir, func() (err error) {
 		n, err = openStopped(ctx, t, file)
@@ -26,7 +38,7 @@ func Status(ctx context.Context, t *cli.Terminal, file File) (*node.Status, erro
 		return nil, err
 	}
 	if control != nil {
-		return control.Status(ctx)
+		return ask(control, ctx)
 	}
 	s, err := n.Status()
 	return s, errors.Join(err, n.Close())
@@ -42,7 +54,7 @@ func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, e
 	if t.Dial != nil {
 		dial = t.Dial
 	}
-	cfg.HTTP, cfg.Health = "", ""
+	cfg.HTTP, cfg.GRPC, cfg.Health, cfg.Metrics = "", "", "", node.DefaultConfig().Metrics
 	n, err := node.New(cfg, node.Deps{Log: log, Dial: dial, Now: clock.Now,
 		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Trainer: file.Trainer,
 		KeepTables: file.KeepTables})

@@ -126,11 +126,10 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 
 // newRequests returns the requests whose keys the log wants, sorted by key.
 func (w *logWriter) newRequests(b *predictionlog.Batch) (all []*request) {
-	own := w.tx.Schema()
-	if b.Table != own {
-		convert(b.Rows, schemas.NewTerms(b.Table, own), own, func(int) {})
+	own, keys := w.tx.Schema(), schemas.NewKeys(b.Table) // a key may have values that `own` lacks
+	if !slices.Equal(KeyColumns(own), KeyColumns(b.Table)) {
+		return nil
 	}
-	keys := schemas.NewKeys(own)
 	for i, row := range b.Rows {
 		key, ok := RowKey(keys, row)
 		e := &b.Entries[i]
@@ -139,6 +138,12 @@ func (w *logWriter) newRequests(b *predictionlog.Batch) (all []*request) {
 			w.counts.NoKey++
 		} else if w.logged.wants(e.Key) {
 			all = append(all, &request{Entry: e, row: row, key: key, order: i})
+		}
+	}
+	if b.Table != own && len(all) > 0 {
+		terms := schemas.NewTerms(b.Table, own)
+		for _, r := range all {
+			r.row = terms.Convert(r.row)
 		}
 	}
 	slices.SortFunc(all, func(a, b *request) int {

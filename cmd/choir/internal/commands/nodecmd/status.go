@@ -56,7 +56,7 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	s, err := localnode.Status(ctx, t, file)
+	s, err := localnode.FreshStatus(ctx, t, file)
 	if err != nil {
 		return err
 	}

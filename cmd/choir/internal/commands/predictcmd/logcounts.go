@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
 )
 
@@ -36,7 +37,8 @@ func printLogCounts(w io.Writer, sum predictionlog.Counts, identifiers []schemas
 	}
 	line := "logged " + format.Count(sum.Logged, "prediction")
 	if sum.Known > 0 {
-		line += fmt.Sprintf("; %d not logged because the table has their outcome", sum.Known)
+		line += fmt.Sprintf("; %d not logged because the table has their outcome (%s)", sum.Known,
+			livequality.OpenRowsHint)
 	}
 	if sum.Lost > 0 {
 		line += fmt.Sprintf("; %d not logged because the node could not write them", sum.Lost)

@@ -33,7 +33,7 @@ type Command struct {
 	Name       string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
 	Reasons    bool     `help:"Also list the inputs that contributed most to the prediction."`
 	Shared     bool     `help:"Use the federated model, even if the node has a personal model."`
-	NoLog      bool     `help:"Keep a data file out of the node's prediction log. Use it for what-if rows, because only the first prediction for a key is logged."`
+	NoLog      bool     `help:"Keep the predictions out of the node's prediction log. Use it for what-if rows, because only the first prediction for a key is logged."`
 	Items      int      `short:"k" default:"10" help:"Number of items to recommend." group:"Recommendations:"`
 	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM" group:"Recommendations:"`
@@ -109,9 +109,6 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 			"pass the file: choir predict MODEL FILE")
 	case c.isModelFile():
 		return c.predictFromFile(t)
-	case c.NoLog:
-		return usererr.Usage("--no-log applies only to a data file",
-			"to keep a single prediction out of the log, omit its key")
 	}
 	s, err := c.awaitModel(ctx, t)
 	if err != nil {
@@ -129,6 +126,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	parameters := map[string]any{"k": c.Items, "exclude": c.Exclude, "candidates": c.Candidates}
 	if c.Shared {
 		parameters["answer"] = "shared"
+	}
+	if c.NoLog {
+		parameters["log"] = false
 	}
 	if c.OnlyNew {
 		parameters["only_new"] = true

@@ -91,7 +91,8 @@ func predictExample(
 		return nil, nil
 	}
 	e.Inputs = append(e.Inputs, exampleOwnerInputs(table)...)
-	if err := postPrediction(ctx, file, address+"/infer", map[string]any{"inputs": e.Inputs}, e); err != nil {
+	request := map[string]any{"inputs": e.Inputs, "parameters": map[string]bool{"log": false}}
+	if err := postPrediction(ctx, file, address+"/infer", request, e); err != nil {
 		return nil, err
 	}
 	return e, nil
