@@ -117,7 +117,9 @@ func (r *recording) adjust(outputs []float32, personal func(outputs []float32)) 
 }
 
 // adjustRows is adjust for a scoring.Scorer.
-func (r *recording) adjustRows(personal func([]schemas.Row, []float32)) func([]schemas.Row, []float32) {
+func (r *recording) adjustRows(
+	personal func([]schemas.Row, []float32),
+) func([]schemas.Row, []float32) {
 	if personal == nil {
 		return func(_ []schemas.Row, outputs []float32) { r.adjust(outputs, nil) }
 	}

@@ -28,7 +28,7 @@ type Quality struct {
 }
 
 // Day holds the metrics for one day's logged predictions or imported rows; see LogStatus.InUse.
-// The `Shared` field is the federated model's metric. A metric is nil if it is undefined for those rows.
+// The `Shared` field is the federated model's metric. A metric is nil if it is undefined.
 type Day struct {
 	Day     time.Time `json:"day"`     // start of the day in UTC
 	Release uint64    `json:"release"` // last release served on that day

@@ -88,7 +88,9 @@ func (s *Submission) NegotiateUpdate(
 
 // keepSingleNode keeps the minimum_cohort of 1 that choir up gives a single shop. The default would
 // stop the job, and cannot be lowered again.
-func (s *Submission) keepSingleNode(ctx context.Context, to Federation, present *choirv1.JobSpec) error {
+func (s *Submission) keepSingleNode(
+	ctx context.Context, to Federation, present *choirv1.JobSpec,
+) error {
 	if present.MinimumCohort != 1 || s.Spec.MinimumCohort != job.Defaults().MinimumCohort ||
 		yamlfile.Position(s.path, "minimum_cohort") != s.path {
 		return nil

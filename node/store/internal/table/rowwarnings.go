@@ -65,7 +65,8 @@ func (t *Table) labelWarnings(sn *engine.Snapshot, onlyStuck bool) (all []LabelW
 	many := 3*w.Unlabelled >= rows || notDue > 0 && 3*w.newlyUnlabelled >= notDue
 	warn(w.Unlabelled, many && w.firstUnlabelled <= w.newest, "past the label delay without a label",
 		"import the outcomes; if an empty cell means that nothing happened, the label needs filled: true")
-	warn(w.Undated, 20*w.Undated >= rows, "without a time, so the label delay never ends", "import the times")
+	warn(w.Undated, 20*w.Undated >= rows, "without a time, so the label delay never ends",
+		"import the times")
 	return all
 }
 
