@@ -56,7 +56,7 @@ func (m series) has(name, labels string) bool {
 	for s := range m {
 		found := s == name || strings.HasPrefix(s, name+"{")
 		for label := range strings.SplitSeq(labels, ",") {
-			found = found && (strings.Contains(label, "=~") || strings.Contains(s, label))
+			found = found && (strings.Contains(label, `~"`) || strings.Contains(s, label))
 		}
 		if found {
 			return true

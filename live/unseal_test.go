@@ -45,7 +45,9 @@ func TestStartWithResealedKeys(t *testing.T) {
 			t.Errorf("%s: want at most %d bytes", name, maxIdleBytes)
 		}
 	}
-	s.submit("first", small(2))
+	job := small(2)
+	job["duration"] = "1m" // no node fails here, so a short deadline would test only the machine's load
+	s.submit("first", job)
 	s.ended("first", tier.Timeout)
 	s.exact("first")
 }
