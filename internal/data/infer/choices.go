@@ -31,6 +31,8 @@ type Choices struct {
 	Horizon    string   // a number of steps, or a duration
 
 	PublicValues []string // columns whose values may be listed however few customers have them
+	Pending      []string // the label's values whose outcome is not known yet
+	Kind         []string // COLUMN=KIND for the columns whose kind the caller chooses
 }
 
 // role records what the caller or an earlier step has decided about a column.

@@ -13,12 +13,12 @@ import (
 func WithoutGrowth(s *Schema) *Schema {
 	tableOnly := func(c Column) bool { return c.Aliases != nil || c.Shareable }
 	if !s.Grow && !s.FoldWidth && !s.TestSplit && !s.NoCustomers && !s.LogPredictions &&
-		!slices.ContainsFunc(s.Columns, tableOnly) {
+		!s.ReplaceGroups && !slices.ContainsFunc(s.Columns, tableOnly) {
 		return s
 	}
 	out := *s
 	out.Grow, out.FoldWidth, out.TestSplit, out.NoCustomers = false, false, false, false
-	out.LogPredictions, out.Columns = false, slices.Clone(s.Columns)
+	out.LogPredictions, out.ReplaceGroups, out.Columns = false, false, slices.Clone(s.Columns)
 	for i := range out.Columns {
 		out.Columns[i].Aliases, out.Columns[i].Shareable = nil, false
 	}

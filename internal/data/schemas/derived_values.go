@@ -33,7 +33,7 @@ func (c *Column) isCondition() bool { return c.OneOf != nil || c.Filled }
 // that means the same. Markers are ordinary values in categories, texts and string ids.
 func IsEmptyCell(c *Column, text string) bool {
 	switch {
-	case text == "":
+	case text == "", IsPending(c, text):
 		return true
 	case c.OneOf != nil:
 		// "None" is an answer, such as the reason for a return that did not happen.
@@ -52,13 +52,21 @@ func IsBlank(text string) bool {
 }
 
 // IsOneOf reports whether c.OneOf lists a value, regardless of case, spacing and letter width.
-func IsOneOf(c *Column, text string) bool {
-	if slices.Contains(c.OneOf, text) {
+func IsOneOf(c *Column, text string) bool { return lists(c.OneOf, text) }
+
+// IsPending reports whether a trimmed cell of a label says that the outcome is not known yet.
+func IsPending(c *Column, text string) bool {
+	return c.Pending != nil && lists(c.Pending, text) ||
+		c.NoneOf != nil && !lists(c.NoneOf, text) && !lists(c.OneOf, text)
+}
+
+func lists(values []string, text string) bool {
+	if slices.Contains(values, text) {
 		return true
 	}
 	folded := func(word string) string { return WithoutPoint(Folded(Narrow(word))) }
 	text = folded(text)
-	return slices.ContainsFunc(c.OneOf, func(word string) bool { return folded(word) == text })
+	return slices.ContainsFunc(values, func(word string) bool { return folded(word) == text })
 }
 
 // listsBooleans reports whether c.OneOf lists true or false. Both words are then raw cells, and

@@ -16,6 +16,9 @@ func GroupIndex(s *Schema) int {
 	return -1
 }
 
+// CanReplaceGroups reports whether ReplaceGroups would have an effect.
+func CanReplaceGroups(s *Schema) bool { return !s.Keyed() && GroupIndex(s) >= 0 }
+
 // Inherits reports whether any column sets Column.Inherit.
 func Inherits(s *Schema) bool {
 	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Inherit })

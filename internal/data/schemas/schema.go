@@ -131,6 +131,11 @@ type Column struct {
 
 	// OneOf makes a boolean column true if its cell is one of these values, and false for any other.
 	OneOf []string `json:"oneOf,omitempty"`
+	// NoneOf lists the values that make a label with OneOf false. Any value that neither lists is then
+	// pending: its outcome is not known yet.
+	NoneOf []string `json:"noneOf,omitempty"`
+	// Pending lists the values of a label that mean that the outcome is not known yet.
+	Pending []string `json:"pending,omitempty"`
 	// Filled makes a boolean column true if its cell has a value, and false if it is empty.
 	Filled bool `json:"filled,omitempty"`
 	// Duration makes a numeric column read durations such as 26:48:40. It gives the column's unit:
@@ -194,6 +199,9 @@ type Schema struct {
 	// LogPredictions makes a node keep its first prediction for each key, and score it against the
 	// outcome. It requires a key, and is not part of a job's schema.
 	LogPredictions bool `json:"logPredictions,omitempty"`
+	// ReplaceGroups makes a file replace the stored rows of the groups that it contains, so that
+	// exports may overlap. It has no effect in a table with a key, and is not part of a job's schema.
+	ReplaceGroups bool `json:"replaceGroups,omitempty"`
 	// History adds inputs that a node computes from its earlier rows. It may be nil.
 	History *History `json:"history,omitempty"`
 

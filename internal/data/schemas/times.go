@@ -190,8 +190,7 @@ func SameEitherWay(text string) bool {
 }
 
 // YearFirst converts a date that ends with the year to year-first format, using the given day/month
-// order. It returns text unchanged if order is empty or text is not such a date. Two-digit years
-// map to 1969 to 2068, as in POSIX.
+// order. It returns text unchanged if order is empty or text is not such a date.
 func YearFirst(text, order string) string {
 	if order == "" {
 		return text
@@ -200,17 +199,21 @@ func YearFirst(text, order string) string {
 	if m == nil {
 		return text
 	}
-	day, month, year := m[1], m[3], m[4]
+	day, month, year := m[1], m[3], fullYear(m[4])
 	if order == DatesMonthFirst {
 		day, month = month, day
 	}
-	switch {
-	case len(year) == 4:
-	case year >= "69":
-		year = "19" + year
-	default:
-		year = "20" + year
-	}
 	dash := func(number string) string { return "-0"[:3-len(number)] } // "-0" before a single digit
 	return strings.TrimSpace(year + dash(month) + month + dash(day) + day + " " + m[5])
+}
+
+// fullYear maps a year of two digits to one from 1969 to 2068, as POSIX does.
+func fullYear(year string) string {
+	switch {
+	case len(year) == 4:
+		return year
+	case year >= "69":
+		return "19" + year
+	}
+	return "20" + year
 }

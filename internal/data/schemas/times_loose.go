@@ -15,9 +15,9 @@ var (
 	// looseDate matches 2020/3/4, 2020.3.4 and 2020年3月4日.
 	looseDate = regexp.MustCompile(
 		`^(\d{4})(?:[-/.]|年 ?)(\d\d?)(?:[-/.]|月 ?)(\d\d?)(?:日 ?|[T ] *|, |$)(.*)$`)
-	// dayAndName matches "Wed, 4 Mar 2020", "4 Mar, 2020" and "04-MAR-2020".
+	// dayAndName matches "Wed, 4 Mar 2020", "4 Mar, 2020", "04-MAR-2020" and "4-Mar-20".
 	dayAndName = regexp.MustCompile(
-		`^(?:[A-Z]{3,9},? )?(\d\d?)[ -]([A-Z]{3,9})(?:,? |-)(\d{4})(?:,? (.*))?$`)
+		`^(?:[A-Z]{3,9},? )?(\d\d?)[ /-]([A-Z]{3,9})(?:,? |[/-])(\d{4}|\d\d)(?:,? (.*))?$`)
 	// nameAndDay matches "March 4, 2020".
 	nameAndDay = regexp.MustCompile(
 		`^(?:[A-Z]{3,9},? )?([A-Z]{3,9})\.? (\d\d?),? (\d{4})(?:,? (.*))?$`)
@@ -46,7 +46,7 @@ func strictTime(text string) string {
 	if m := looseDate.FindStringSubmatch(text); m != nil {
 		year, month, day, clock = m[1], m[2], m[3], m[4]
 	} else if m := dayAndName.FindStringSubmatch(text); m != nil {
-		year, month, day, clock = m[3], monthNumber(m[2]), m[1], m[4]
+		year, month, day, clock = fullYear(m[3]), monthNumber(m[2]), m[1], m[4]
 	} else if m := nameAndDay.FindStringSubmatch(text); m != nil {
 		year, month, day, clock = m[3], monthNumber(m[1]), m[2], m[4]
 	} else if ClockOnly(text) {

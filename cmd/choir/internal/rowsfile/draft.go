@@ -62,6 +62,7 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)
 	}
 	d.Schema.LogPredictions = schemas.CanLogPredictions(d.Schema)
+	d.Schema.ReplaceGroups = schemas.CanReplaceGroups(d.Schema)
 	text, err := draftText(d, filepath.Base(path))
 	return &Drafted{d, text, flags.withDetected(from.Format, d.How)}, err
 }
@@ -191,6 +192,10 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	if s.LogPredictions {
 		w.line("logPredictions: ", true, "keep each key's first prediction and its inputs on the node, "+
 			"to score it against the outcome")
+	}
+	if s.ReplaceGroups {
+		w.line("replaceGroups: ", true, "a file replaces the stored rows of its groups, so exports may "+
+			"overlap")
 	}
 	if s.Image != nil {
 		w.line("image: ", s.Image, "")

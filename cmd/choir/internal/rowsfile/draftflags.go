@@ -25,6 +25,8 @@ type DraftFlags struct {
 	Horizon    string   `help:"How far ahead to forecast time series: a number of steps, or a duration such as 7d. Default: one step in choir try and in a replay." placeholder:"N" group:"Label and time:"`
 
 	PublicValues []string `help:"Declare this column's values public, such as a catalogue or the names of classes. The schema then also lists those of fewer than three customers. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
+	Pending      []string `help:"A value of the label that means that the outcome is not known yet, such as shipped. Can be repeated." placeholder:"VALUE" sep:"none" group:"Label and time:"`
+	Kind         []string `help:"Read a column as numeric, category, id, text, boolean, time or duration. Can be repeated. Default: inferred." placeholder:"COLUMN=KIND" sep:"none" group:"Columns:"`
 }
 
 // Given reports whether any of the flags is set.

@@ -88,6 +88,7 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 	explainOwner(t, d, from.Owner)
 	markShareable(t, d.Schema)
 	d.Schema.LogPredictions = schemas.CanLogPredictions(d.Schema)
+	d.Schema.ReplaceGroups = schemas.CanReplaceGroups(d.Schema)
 	printIgnored(t, d)
 	c.Trial = infer.WithAllLabels(d)
 	c.Text, err = draftText(d, names...)
