@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/alecthomas/kong"
+
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
@@ -23,7 +25,6 @@ import (
 	"choir.example/internal/usererr"
 	"choir.example/model/kernel"
 	"choir.example/privacy/seal"
-	"github.com/alecthomas/kong"
 )
 
 // durationMapper makes duration flags accept the same syntax as configuration files, which includes
@@ -89,7 +90,8 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 		return exitUsage
 	}
 	resolveNames(k)
-	t = showingNames(k, t)
+	t = new(*showingNames(k, t))
+	t.Args = args
 	if command, ok := k.Selected().Target.Addr().Interface().(nodeChooser); ok {
 		if err := command.ChooseNode(t); err != nil {
 			return printError(t.Err, err)

@@ -412,7 +412,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			OneOf, Filled   json.RawMessage
 			Duration, Since json.RawMessage
 			Group, Inherit  json.RawMessage
-			Entity          json.RawMessage
+			Entity, Remarks json.RawMessage
 		}
 	}
 	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
@@ -435,6 +435,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			protocol.RichInputs.NeededIf(rich || c.Hashed != nil || c.Part != nil),
 			protocol.ExtendedColumns.NeededIf(extended),
 			protocol.TimeZones.NeededIf(c.Zone != nil),
+			protocol.Remarks.NeededIf(c.Remarks != nil),
 			protocol.TextEncoders.NeededIf(c.Keep != nil || c.Encoder != nil),
 		)
 		version = max(version, protocol.HistoryFeatures.NeededIf(c.Entity != nil))

@@ -260,6 +260,8 @@ const (
 	Scorecards Feature = V6
 	// PeriodSplits adds the schema key splitBy.
 	PeriodSplits Feature = V6
+	// Remarks adds the column key remarks.
+	Remarks Feature = V6
 
 	// Privacy
 	//

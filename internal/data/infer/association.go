@@ -1,8 +1,6 @@
 package infer
 
 import (
-	"cmp"
-	"maps"
 	"math"
 	"slices"
 
@@ -161,64 +159,4 @@ func (t *target) explained(groups []int, prior float64) float64 {
 		return 0
 	}
 	return 1 - loss/variance
-}
-
-// level holds statistics of the label over the rows in which a column has the value x.
-type level struct{ x, rows, sum, square float64 }
-
-// jumps reports whether the label changes erratically between adjacent values of a numeric column,
-// which suggests that the values are categorical codes. With a real quantity, the label changes
-// smoothly or in a few steps. For a categorical label, only the first three classes are tested.
-func (t *target) jumps(numbers []float64) bool {
-	for class := range min(3, len(t.sums)) {
-		byNumber := map[float64]level{}
-		for i, x := range numbers {
-			if t.class[i] < 0 || math.IsNaN(x) {
-				continue
-			}
-			y, l := 0., byNumber[x]
-			if t.class[i] == class {
-				y = t.value[i]
-			}
-			byNumber[x] = level{x, l.rows + 1, l.sum + y, l.square + y*y}
-		}
-		if jagged(slices.SortedFunc(maps.Values(byNumber),
-			func(a, b level) int { return cmp.Compare(a.x, b.x) })) {
-			return true
-		}
-	}
-	return false
-}
-
-// jagged reports whether the mean label, plotted against a column's values, has many peaks or dips.
-// A peak is a value whose mean label is significantly above that of both neighbouring values, and a
-// dip is the opposite. A trend, a bend or a step has no peak or dip, and a single raised interval
-// has only one.
-func jagged(levels []level) bool {
-	const (
-		minRows = 10
-		// A value is a peak or a dip only if its mean label differs from those of both neighbouring
-		// values by this many standard errors. About 1 % of values pass this test by chance.
-		margin = 2
-	)
-	levels = slices.DeleteFunc(levels, func(l level) bool { return l.rows < minRows })
-	var rows, within float64
-	for _, l := range levels {
-		rows, within = rows+l.rows-1, within+l.square-l.sum*l.sum/l.rows
-	}
-	// noise estimates the variance of the mean label at one value of the column.
-	noise := func(l level) float64 {
-		return (max(within/rows, (l.square-l.sum*l.sum/l.rows)/l.rows) + 1e-9) / l.rows
-	}
-	apart := func(a, b level) float64 {
-		return (a.sum/a.rows - b.sum/b.rows) / math.Sqrt(noise(a)+noise(b))
-	}
-	peaks := 0
-	for i := 1; i < len(levels)-1; i++ {
-		left, right := apart(levels[i], levels[i-1]), apart(levels[i], levels[i+1])
-		if min(left, right) > margin || max(left, right) < -margin {
-			peaks++
-		}
-	}
-	return peaks >= 2 && 10*peaks >= len(levels)+10
 }

@@ -93,6 +93,10 @@ func named(values ...string) []string {
 // that exclude each other.
 func (c *collection) checkNames() error {
 	ch, flags := &c.choices, map[*sharedColumn][]string{}
+	kinds, err := ch.kindColumns()
+	if err != nil {
+		return err
+	}
 	flags[c.column(c.options.Label)] = []string{"--label"}
 	for _, one := range []columnChoice{
 		{"--since", named(ch.Since), []string{"--label"}},
@@ -103,6 +107,7 @@ func (c *collection) checkNames() error {
 		{"--inherit", named(ch.Inherit...), []string{"--group"}},
 		{"--ignore", ch.Ignore, []string{"--label", "--since", "--time"}},
 		{"--public-values", ch.PublicValues, []string{"--group", "--owner"}},
+		{"--kind", kinds, []string{"--group", "--owner"}},
 		{"--keep", ch.Keep, []string{"--label", "--group", "--owner", "--ignore"}},
 	} {
 		for _, name := range one.names {
@@ -156,25 +161,6 @@ func (p *profile) applyRole() {
 	case p.excluded:
 		p.ignored, p.optional, p.suggested = "excluded with --ignore", false, false
 	}
-}
-
-// keep makes an ignored column an input, if it has a definition that reveals no personal values.
-func (p *profile) keep() error {
-	switch {
-	case p.ignored == "":
-		return nil
-	case p.hasPhrases():
-		p.asText()
-	case p.column.Kind == "", p.column.Kind == schemas.Time, p.rounded && !p.optional:
-		err := fmt.Errorf("--keep: column %s cannot be an input: %s", p.name, p.ignored)
-		if p.personal != "" {
-			return usererr.WithHint(err, "omit --keep, or export a coarser column whose values many "+
-				"customers share, such as the region or the age")
-		}
-		return err
-	}
-	p.ignored = ""
-	return nil
 }
 
 // setLabelDelay copies the caller's label delay to the schema.

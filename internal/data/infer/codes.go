@@ -32,9 +32,12 @@ var (
 	flagNames     = regexp.MustCompile(`^((?i:is|has|was)[ _A-Z]|是否)|(?i:flag)`)
 )
 
-// detectCodes turns a numeric column into a category or a hashed id if its name or values suggest
-// that the numbers are codes.
-func (p *profile) detectCodes(rows int, label *target) {
+// detectCodes turns a numeric column into a category or a hashed id if its name suggests that the
+// numbers are codes.
+func (p *profile) detectCodes(rows int) {
+	if p.kind != "" {
+		return
+	}
 	h := p.header
 	if p.column.Kind == schemas.Boolean && p.fits(schemas.Numeric) && h.Measure &&
 		!flagNames.MatchString(p.name) {
@@ -52,26 +55,23 @@ func (p *profile) detectCodes(rows int, label *target) {
 		return
 	}
 	if len(p.words)*rowsPerCode > p.values {
-		if (h.ID && !h.Code || h.Item) && len(p.words) > fewIDs {
+		if (h.ID || h.Item) && len(p.words) > fewIDs {
 			p.asHashedID(rows)
 		}
 		return
 	}
-	if !h.ID && !h.Class && !(h.Cycle && p.high <= longestCycle) {
-		numbers := p.sampled(schemas.Numeric)
-		counts := frequencies(numbers)
-		if smooth(counts) || !h.Code && !h.Item && !scattered(counts) && !label.jumps(numbers) {
-			return
-		}
+	named := h.ID || h.Class || h.Cycle && p.high <= longestCycle
+	if !named && (!h.Code && !h.Item || smooth(frequencies(p.sampled(schemas.Numeric)))) {
+		return
 	}
 	switch short := p.low >= -1 && p.high <= shortCode; {
 	case short && p.high-p.low < 3*float64(len(p.words)):
 		p.listRange()
 	case (short || (h.Code || h.Item) && len(p.words) <= manyCodes) && p.asCategory(rows):
-	case h.ID && !h.Code, h.Item, h.Code && p.high-p.low < 3*float64(len(p.words)):
+	case h.ID, h.Item, h.Code && p.high-p.low < 3*float64(len(p.words)):
 		p.asHashedID(rows)
 	default:
-		p.note = "if these numbers are codes rather than quantities, list them as categories"
+		p.note = "if these numbers are codes rather than quantities, pass --kind COLUMN=category"
 		return
 	}
 	p.note = joinNotes("the numbers are treated as codes", p.note)
@@ -116,25 +116,6 @@ func smooth(counts map[float64]float64) bool {
 	mean := sum / pairs
 	variance, covariance := squares/pairs-mean*mean, products/pairs-mean*mean
 	return pairs >= 8 && variance > .5 && covariance > .65*variance
-}
-
-// scattered reports whether many consecutive integers have very different frequencies. This
-// suggests that they are category codes rather than quantities. Round numbers, dozens and prices
-// that end in 9 are ignored, because they are unusually frequent among real quantities too.
-func scattered(counts map[float64]float64) bool {
-	round := func(x float64) bool {
-		return math.Mod(x, 5) == 0 || math.Mod(x, 6) == 0 || math.Mod(x, 10) == 9
-	}
-	pairs, apart := 0, 0
-	for x, a := range counts {
-		if b := counts[x+1]; b > 0 && a+b >= 20 && !round(x) && !round(x+1) {
-			pairs++
-			if max(a, b) > 3*min(a, b) {
-				apart++
-			}
-		}
-	}
-	return pairs >= 8 && 5*apart >= 2*pairs
 }
 
 // longTail reports whether the column is so right-skewed that it should be log-transformed.

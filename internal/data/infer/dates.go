@@ -7,7 +7,9 @@ import (
 	"regexp"
 	"slices"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
 
 // The time column says when a row's prediction is made. Every other date is measured from it. An
@@ -40,6 +42,7 @@ var (
 // column's kind, and accepts dates whose order of day and month is still unknown.
 func (p *profile) isDates() bool {
 	return p.values > p.nullWords && !p.clock && !p.holdsBirthDates() &&
+		(p.kind == "" || p.kind == schemas.Time) &&
 		(!p.candidate(schemas.Time).rejected || p.isTimestamp())
 }
 
@@ -65,7 +68,9 @@ func (d *drafter) checkTimeChoice() error {
 			if p.column.Kind == "" {
 				why = cmp.Or(p.ignored, why)
 			}
-			return fmt.Errorf("%s: column %s of %s cannot be the time column: %s", flag, p.name, d.name, why)
+			return usererr.WithHint(
+				fmt.Errorf("%s: column %s of %s cannot be the time column: %s", flag, p.name, d.name, why),
+				"if its other values are remarks, pass "+dialects.FlagText("kind", p.name+"=time"))
 		}
 	}
 	return nil
@@ -192,7 +197,7 @@ func (d *drafter) measureFrom(p, when *profile) {
 		p.ignored = "no row has both this date and " + when.name
 		return
 	}
-	if median(offsets) < -minAge {
+	if median(offsets) < -minAge && p.kind == "" {
 		p.column = schemas.Column{Name: p.name}
 		p.ignorePersonal("dates that are old enough to be dates of birth")
 		return

@@ -4,7 +4,7 @@
 // [FromReader] and [FromFile] read one file as an import would, and build a profile of each column
 // (profile.go). The profiles determine the column kinds (kind.go), the label (label.go) and the
 // features (features.go). group.go and inherit.go find the rows that belong together, dates.go
-// chooses the time column, and choices.go lets the caller override these decisions. [FromFiles]
+// chooses the time column, and choices.go and overrides.go let the caller decide. [FromFiles]
 // infers one schema, called a joint draft, for the files of several nodes (joint*.go). history.go
 // chooses the history features.
 //
@@ -140,8 +140,11 @@ type drafter struct {
 	choices     Choices
 	anyTime     bool  // see JointOptions.AnyTime
 	joint       bool  // whether the schema is for several nodes
+	partial     bool  // whether the rows are those of one of several files
 	fileEnds    []int // for pooled rows, the number of rows up to the end of each file
 	inherits    inheritance
+	remarked    []string // see collection.remarked
+	hasKinds    bool     // whether inferEachKind has succeeded
 	warnings    []string // warnings about the label
 	separator   rune     // 0 for JSON
 	columns     []*profile
@@ -242,8 +245,8 @@ func (d *drafter) draft() (*Draft, error) {
 	out.Schema.Complete()
 	foldWidth(out.Schema)
 	if out.Schema.Features() == 0 {
-		return nil, fmt.Errorf("%s: no usable column is left for predicting %s%s", d.name, label.name,
-			out.reasons())
+		return nil, usererr.WithHint(fmt.Errorf("%s: no usable column is left for predicting %s%s",
+			d.name, label.name, out.reasons()), "to use a column anyway, pass --keep COLUMN")
 	}
 	if err := out.Schema.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: cannot draft a schema: %w", d.name, err)
@@ -281,7 +284,7 @@ func (d *drafter) inferEachKind() error {
 			p.namesNodes, p.ignored = true, "the column only assigns rows to nodes"
 			continue
 		}
-		if err := p.checkAmbiguous(); err != nil && !p.excluded && !p.group {
+		if err := p.checkAmbiguous(); err != nil && p.needsFormat() {
 			ambiguities = append(ambiguities, fmt.Errorf("%s: column %s: %w", d.name, p.name, err))
 		}
 		p.inferKind(d.rows)
@@ -290,9 +293,21 @@ func (d *drafter) inferEachKind() error {
 			return fmt.Errorf("%s starts with a data row (containing %s) instead of a header; add a first "+
 				"line with the column names", d.name, p.personal)
 		}
+		// One of several files may lack values, so only their pooled rows must have the kind.
+		if p.kind != "" && ambiguities == nil && (p.values > p.nullWords || !d.partial) {
+			if err := p.applyKind(d.rows); err != nil {
+				return fmt.Errorf("--kind: column %s of %s cannot be %s: %w", p.name, d.name, p.kind, err)
+			}
+		}
 		p.applyRole()
 	}
+	d.hasKinds = ambiguities == nil
 	return errors.Join(ambiguities...)
+}
+
+// needsFormat reports whether the draft may read the column's cells as numbers or dates.
+func (p *profile) needsFormat() bool {
+	return !p.excluded && !p.group && (p.kind == "" || isMeasured(p.kind))
 }
 
 // reasons lists the first few ignored columns with their reasons, for appending to an error
@@ -362,6 +377,7 @@ func (d *Draft) ignore(column Ignored) {
 }
 
 func (d *Draft) take(p *profile) {
+	p.column.Remarks = p.hidesRemarks && isMeasured(p.column.Kind)
 	d.Schema.Columns = append(d.Schema.Columns, p.column)
 	if p.note != "" {
 		d.Notes[p.name] = p.note
@@ -374,6 +390,9 @@ func (d *drafter) add(name string, among int) *profile {
 	d.byName[name] = len(d.columns)
 	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)
 	d.columns, p.line = append(d.columns, p), &d.line
+	p.kind = d.choices.kindOf(name)
+	p.hidesRemarks = isMeasured(p.kind) ||
+		slices.ContainsFunc(d.remarked, func(other string) bool { return SameName(other, name) })
 	if d.keepsValues {
 		p.recorded, p.row = &valueLog{full: d.logged < d.rows}, &d.rows
 		p.probe.AddMissing(d.outlierWords(name))

@@ -34,6 +34,9 @@ func (r *durationRange) add(text string) {
 // isDurations reports whether the column holds durations. If all values could also be times of day,
 // the column's name decides.
 func (p *profile) isDurations() bool {
+	if p.kind != "" {
+		return p.kind == duration && !p.durations.rejected
+	}
 	return !p.durations.rejected && p.values > p.nullWords &&
 		(!p.fits(schemas.Time) || p.header.Measure || durationNames.MatchString(p.name))
 }

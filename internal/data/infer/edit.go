@@ -31,6 +31,9 @@ func Exclude(d *Draft, name, why string) {
 	d.excludeFromHistory(name)
 }
 
+// Reveals reports whether an input alone predicts the label so well that the draft warns of it.
+func Reveals(d *Draft, column string) bool { return d.leakWarnings[column] != "" }
+
 func (d *Draft) withdrawLeakWarning(name string) {
 	d.Warnings = slices.DeleteFunc(d.Warnings,
 		func(w string) bool { return w == d.leakWarnings[name] })

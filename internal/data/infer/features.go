@@ -44,20 +44,24 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 	others := slices.DeleteFunc(slices.Clone(d.columns),
 		func(p *profile) bool { return p == label || p.ignored != "" && !p.kept })
 	for _, p := range others {
-		p.detectCodes(d.rows, target)
+		p.detectCodes(d.rows)
 	}
 	enough := slices.ContainsFunc(others,
 		func(p *profile) bool { return p.isPlainFeature() || p.column.Kind == schemas.Text })
+	for _, p := range d.columns {
+		if p != label {
+			p.score = target.explainedBy(p)
+		}
+	}
 	for _, p := range others {
-		explained := target.explainedBy(p)
-		p.choose(explained, enough)
+		p.choose(p.score, enough)
 		if p.kept {
-			if err := p.keep(); err != nil {
+			if err := p.keep(d.rows); err != nil {
 				return err
 			}
 		}
 		if p.ignored == "" {
-			p.warnOfLeak(explained, label, out)
+			p.warnOfLeak(p.score, label, out)
 		}
 	}
 	bare := !slices.ContainsFunc(others,
@@ -68,6 +72,7 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 		if p.namesNodes && d.joint && !p.owner && !p.excluded && !p.group {
 			p.listNodes(d.rows)
 		}
+		p.column.Remarks = p.hidesRemarks && isMeasured(p.column.Kind) // also in a suggestion
 		switch {
 		case p.ignored == "", bare && p.optional:
 			out.take(p)
@@ -119,7 +124,7 @@ func (p *profile) listNodes(rows int) {
 func (p *profile) choose(explained float64, enough bool) {
 	switch kind := p.column.Kind; {
 	case p.ignored != "":
-	case !enough:
+	case !enough, p.kind != "":
 	case kind == schemas.Sequence:
 		p.ignore("the column contains lists of ids")
 	case p.personal != "" &&

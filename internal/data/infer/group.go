@@ -76,7 +76,7 @@ func (p *profile) mayNameGroups() bool {
 		return schemas.FromText(&schemas.Column{Kind: schemas.Key}, text, make([]float64, 2)) != nil
 	}
 	switch {
-	case p.unusable != "" || p.lists || p.long || p.rounded || !schemas.Readable(p.name),
+	case p.kind != "", p.unusable != "" || p.lists || p.long || p.rounded || !schemas.Readable(p.name),
 		h.Thing() || h.Contact || h.Person && !h.Name || h.Time || p.isDates(),
 		numbers && (!p.whole || p.hasUnits()),
 		slices.ContainsFunc(p.distinct(maxInspected), unreadable):

@@ -160,10 +160,15 @@ func (c *collection) seriesOver(when, label *sharedColumn, times []float64) *ser
 	rank := func(s *sharedColumn) int { return cmp.Or(s.all, cmp.Or(s.in...)).identifierRank() }
 	columns := slices.SortedStableFunc(slices.Values(c.columns),
 		func(a, b *sharedColumn) int { return rank(b) - rank(a) })
+	return c.seriesAmong(slices.DeleteFunc(columns,
+		func(one *sharedColumn) bool { return one == when || one == label }), times)
+}
+
+// seriesAmong returns the series that some of the columns identify, or nil.
+func (c *collection) seriesAmong(columns []*sharedColumn, times []float64) *series.Set {
 	return series.Find(c.nodeIDs(), times, func(yield func(series.Column) bool) {
 		for _, one := range columns {
-			if one != when && one != label && one.mayBeEntity() &&
-				!yield(series.Column{Name: one.name, Values: c.valueIDs(one)}) {
+			if one.mayBeEntity() && !yield(series.Column{Name: one.name, Values: c.valueIDs(one)}) {
 				return
 			}
 		}

@@ -38,6 +38,8 @@ type JointOptions struct {
 	Identify bool
 	// Forecast gives time series a history even if Choices has no horizon.
 	Forecast bool
+	// Summaries, if not nil, receives a description of the columns, even if no label can be chosen.
+	Summaries *[]Summary
 }
 
 // JointDraft is a draft schema that matches several files. Its key column and owner column are set
@@ -58,10 +60,12 @@ type collection struct {
 	choices   Choices
 	anyTime   bool
 	forecast  bool
-	single    bool     // whether the schema is for a single node; see FromOneFile
-	suggests  bool     // whether the key and the owner column are only suggested
-	group     string   // the name of the group column, if any
-	inherited []string // the names of the columns that inherit
+	single    bool       // whether the schema is for a single node; see FromOneFile
+	suggests  bool       // whether the key and the owner column are only suggested
+	group     string     // the name of the group column, if any
+	remarked  []string   // the names of the columns that hold numbers and remarks
+	described *[]Summary // see JointOptions.Summaries
+	inherited []string   // the names of the columns that inherit
 
 	step time.Duration // the step of the time series that setHistory found, or 0
 }
@@ -88,7 +92,7 @@ func (e *nodeFile) rewind() error {
 
 func newCollection(f readers.Format, files []File, options JointOptions) *collection {
 	c := &collection{format: f, options: options.DraftOptions, choices: options.Choices,
-		anyTime: options.AnyTime, forecast: options.Forecast}
+		anyTime: options.AnyTime, forecast: options.Forecast, described: options.Summaries}
 	for _, file := range files {
 		c.files = append(c.files,
 			&nodeFile{drafter: &drafter{name: file.Name, how: file.How}, file: file.Reader})
@@ -118,6 +122,9 @@ func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraf
 }
 
 func (c *collection) draft() (*Draft, error) {
+	if c.described != nil {
+		defer func() { *c.described = c.summaries() }()
+	}
 	if err := c.choices.check(c.options.Label, c.files[0].how.Positive); err != nil {
 		return nil, err
 	}
@@ -127,6 +134,9 @@ func (c *collection) draft() (*Draft, error) {
 		}
 	}
 	if err := c.hideOutliers(c.files, nil); err != nil {
+		return nil, err
+	}
+	if err := c.hideRemarks(); err != nil {
 		return nil, err
 	}
 	warnings, err := c.borrowDateOrder()
@@ -210,7 +220,7 @@ func (c *collection) profileFile(e *nodeFile) error {
 	}
 	d, err := profileFile(c.format, e.file, drafter{name: e.name, how: e.how, options: c.options,
 		choices: c.choices, anyTime: c.anyTime, joint: !c.single, keepsValues: true,
-		outliers: e.outliers,
+		outliers: e.outliers, remarked: c.remarked, partial: len(c.files) > 1,
 		inherits: inheritance{group: e.inherits.group, columns: e.inherits.columns}})
 	if err == nil {
 		e.drafter = d

@@ -113,7 +113,7 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 	first := c.files[0]
 	d := &drafter{name: fmt.Sprintf("%s and the other files", first.name), options: c.options,
 		how: readers.CSV{Zone: first.how.Zone}, byName: map[string]int{},
-		choices: c.choices, anyTime: c.anyTime, joint: true, keepsValues: true}
+		choices: c.choices, anyTime: c.anyTime, joint: true, keepsValues: true, remarked: c.remarked}
 	// Do not guess the label's positive class from the combined rows. It is chosen for each file
 	// separately.
 	d.options.Assume = false
@@ -236,7 +236,7 @@ func (c *collection) inherit(s *sharedColumn, label bool) {
 		}
 	})
 	switch {
-	case label, all.owner, all.group:
+	case label, all.owner, all.group, all.kind != "":
 	case numbers != nil && words != nil && !s.every((*profile).isBoolean):
 		all.unusable = cmp.Or(all.unusable,
 			"the column contains numbers or dates in some files but text in others")

@@ -23,12 +23,6 @@ const (
 	// minPeopleRows is the minimum number of rows needed to choose a customer id as the key column.
 	// In a shorter file, each customer may appear only once by coincidence.
 	minPeopleRows = 100
-	// seriesEvidence is a threshold that rejects a time series key that is unique only by
-	// coincidence. For each column that identifies a series, fillsGrid estimates how many duplicate
-	// keys would occur if that column's values were random. The key is accepted only if every
-	// estimate reaches this threshold.
-	seriesEvidence = 10
-	seriesColumns  = 8 // maximum number of candidate columns for a time series key
 )
 
 var (
@@ -206,7 +200,9 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 		}
 	}
 	if when != nil && !when.all.clock && !s.Baskets {
-		keys = append(keys, c.series(when, things[:min(len(things), seriesColumns)], events)...)
+		if key := c.seriesKey(when, things); len(key) > 1 || key != nil && !events {
+			keys = append(keys, key)
+		}
 	}
 	return keys
 }
@@ -270,57 +266,21 @@ func countIn(text string) (n float64, ok bool) {
 	return n, true
 }
 
-// series returns a key for time series data: the time column plus the fewest columns (up to three)
-// that identify a series. It returns nil if there is no such key.
-func (c *collection) series(
-	when *sharedColumn, things []*sharedColumn, events bool,
-) [][]*sharedColumn {
-	if !events && c.daily(when) {
-		return [][]*sharedColumn{{when}}
-	}
-	if !c.regular(when) || slices.ContainsFunc(c.columns, (*sharedColumn).groupsLines) {
+// seriesKey returns the key of time series: the time column and the columns that identify a series,
+// which must be among `things`. It returns nil if the rows form no series.
+func (c *collection) seriesKey(when *sharedColumn, things []*sharedColumn) []*sharedColumn {
+	if slices.ContainsFunc(c.columns, (*sharedColumn).groupsLines) {
 		return nil
 	}
-	// Try all combinations of one, two and then three candidate columns. `level` holds the
-	// combinations of the previous size, each as a list of indices into `things`.
-	level := [][]int{nil}
-	for range 3 {
-		var wider [][]int
-		for _, places := range level {
-			for next := slices.Max(append([]int{-1}, places...)) + 1; next < len(things); next++ {
-				wider = append(wider, append(slices.Clip(places), next))
-			}
-		}
-		for _, places := range wider {
-			var of []*sharedColumn
-			for _, at := range places {
-				of = append(of, things[at])
-			}
-			if key := append([]*sharedColumn{when}, of...); c.identifies(key) &&
-				c.fillsGrid(when, of) {
-				return [][]*sharedColumn{key}
-			}
-		}
-		level = wider
+	set := c.seriesAmong(things, c.instants(when))
+	if set == nil {
+		return nil
 	}
-	return nil
-}
-
-// daily reports whether each file is a single time series with a row for most days or most weeks.
-func (c *collection) daily(when *sharedColumn) bool {
-	const day = 24 * 60 * 60
-	daily := c.identifies([]*sharedColumn{when})
-	c.each(when, func(_ *nodeFile, p *profile) {
-		times := sortedNumbers(p.sampled(schemas.Time))
-		steps := map[int64]int{}
-		for i := 1; i < len(times); i++ {
-			before, _ := schemas.TimeOf(times[i-1])
-			now, _ := schemas.TimeOf(times[i])
-			steps[now.Unix()-before.Unix()]++
-		}
-		daily = daily && 3*max(steps[day], steps[7*day]) >= 2*(len(times)-1)
-	})
-	return daily
+	key := []*sharedColumn{when}
+	for _, name := range append(named(c.options.NodesBy), set.Columns...) {
+		key = append(key, c.column(name))
+	}
+	return key
 }
 
 // groupsLines reports whether the column holds order ids, and some orders span several rows. A file
@@ -331,94 +291,21 @@ func (s *sharedColumn) groupsLines() bool {
 		!s.every(func(p *profile) bool { return p.unique })
 }
 
-// regular reports whether the values of a time column stand for periods, such as days or months,
-// rather than instants. It assumes so if at least half of the gaps between consecutive times are
-// equal.
-func (c *collection) regular(when *sharedColumn) bool {
-	const day, month = 24 * 60 * 60, 30 * 24 * 60 * 60
-	all, usual := 0, 0
-	c.each(when, func(_ *nodeFile, p *profile) {
-		times, steps, commonest := slices.Compact(sortedNumbers(p.sampled(schemas.Time))),
-			map[int64]int{}, 0
-		for i := 1; i < len(times); i++ {
-			before, _ := schemas.TimeOf(times[i-1])
-			now, _ := schemas.TimeOf(times[i])
-			step := now.Unix() - before.Unix()
-			if step > 27*day {
-				step = (step + month/2) / month * month
-			}
-			steps[step]++
-			all, commonest = all+1, max(commonest, steps[step])
-		}
-		usual += commonest
-	})
-	return 2*usual >= all
-}
-
-// fillsGrid reports whether a candidate key for time series, such as date and shop, is unique by
-// design rather than by coincidence. `when` is the time column, and `of` lists the columns that
-// identify a series.
-//
-// Two conditions must hold. A file must have rows for at least a fifth of all combinations of time
-// and series. In addition, the key must be unlikely to stay unique if any column in `of` held
-// random values (see seriesEvidence).
-func (c *collection) fillsGrid(when *sharedColumn, of []*sharedColumn) bool {
-	const minFilled = .2
-	// For each column that identifies a series, estimate how many duplicate keys there would be if
-	// the column's values were random.
-	clashes := make([]float64, len(of))
-	for i, e := range c.files {
-		rows, series := float64(e.logged), float64(c.countDistinct(i, of, false))
-		filled := rows / series / float64(c.countDistinct(i, []*sharedColumn{when}, false))
-		if filled < minFilled || rows < 2*series {
-			continue
-		}
-		for k := range of {
-			rest := slices.Concat([]*sharedColumn{when}, of[:k], of[k+1:])
-			clashes[k] += c.pairs(i, rest) * c.pairs(i, of[k:k+1]) / (rows * (rows - 1) / 2)
-		}
-	}
-	return slices.Min(clashes) >= seriesEvidence
-}
-
-// pairs counts the pairs of rows in a file that have equal values in the given columns.
-func (c *collection) pairs(file int, columns []*sharedColumn) (pairs float64) {
-	for _, n := range c.countRows(file, columns, maphash.MakeSeed()) {
-		pairs += float64(n) * float64(n-1) / 2
-	}
-	return pairs
-}
-
 // identifies reports whether the key is unique within every file.
 func (c *collection) identifies(key []*sharedColumn) bool {
-	for i, e := range c.files {
-		rows := e.logged
-		for _, leftOut := range e.unlabelled {
-			if leftOut {
-				rows--
+	if slices.ContainsFunc(key, func(s *sharedColumn) bool { return slices.Contains(s.in, nil) }) {
+		return false
+	}
+	for file := range c.files {
+		seen := map[uint64]bool{}
+		for hash := range c.rowHashes(file, key, maphash.MakeSeed()) {
+			if seen[hash] {
+				return false
 			}
-		}
-		if c.countDistinct(i, key, true) < rows {
-			return false
+			seen[hash] = true
 		}
 	}
 	return true
-}
-
-// countDistinct counts the distinct combinations of values of the given columns in a file. If
-// untilRepeat is true, it stops at the first duplicate.
-func (c *collection) countDistinct(file int, columns []*sharedColumn, untilRepeat bool) int {
-	if slices.ContainsFunc(columns, func(s *sharedColumn) bool { return s.in[file] == nil }) {
-		return 0
-	}
-	seen := map[uint64]bool{}
-	for hash := range c.rowHashes(file, columns, maphash.MakeSeed()) {
-		if untilRepeat && seen[hash] {
-			break
-		}
-		seen[hash] = true
-	}
-	return len(seen)
 }
 
 // keyed returns a copy of the draft's schema in which the given columns form the key. It also

@@ -155,7 +155,7 @@ func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	empty := all.rows
 	for i, e := range c.files {
 		inherited, _ := c.laterOwners(d.Schema, i)
-		empty -= min(e.rows, owner.in[i].values+inherited)
+		empty -= min(e.rows, owner.in[i].values-owner.in[i].nullWords+inherited)
 	}
 	if empty > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s. These rows are used for "+

@@ -85,11 +85,8 @@ func (p *profile) handleConstant() {
 		p.note = same + "; if it is only the export date, move the column to the ignore list"
 	case p.column.Kind == schemas.Time, p.personal != "":
 		p.ignore(same)
-	case p.column.Kind == schemas.Category:
-		p.ignore(same + "; if it varies in later files, move the column to the columns list, set kind: " +
-			"category, and list its values under categories")
 	default:
-		p.ignore(same + "; if it varies in later files, move the column to the columns list")
+		p.ignore(same + "; if it varies in later files, pass --keep")
 	}
 }
 
@@ -154,17 +151,21 @@ func (p *profile) inferFromNumbers(rows int) {
 		case h.Person && (h.ID || p.high > fewNumbers):
 			p.personal = "ids of people"
 			fallthrough
-		case h.Reference && (h.ID || many), h.ID && !h.Code && p.words == nil, p.isSerial(rows):
+		case h.Reference && (h.ID || many), h.ID && p.words == nil, p.isSerial(rows):
 			p.asHashedID(rows)
 			return
 		case p.longNumbers():
-			if !h.Thing() && !h.ID {
+			if !h.Thing() && !h.ID && !h.Reference {
 				p.personal = "numbers that look like phone or account numbers"
 			}
 			p.asHashedID(rows)
 			return
 		}
 	}
+	p.asNumeric()
+}
+
+func (p *profile) asNumeric() {
 	p.column.Kind, p.column.LongTail = schemas.Numeric, p.longTail()
 	p.column.Min, p.column.Max = schemas.PaddedRange(p.low, p.high)
 }
@@ -180,8 +181,6 @@ func (p *profile) inferFromWords(rows int) {
 	switch what := p.personalValues(); {
 	case what != "":
 		p.ignorePersonal(what)
-	// The caller may know that a column such as "address" holds only regions.
-	case p.header.Contact && p.kept && len(p.words) <= fewIDs && p.asCategory(rows):
 	case p.header.Contact && (p.words == nil || len(p.words) > fewRows):
 		p.ignorePersonal("contact details")
 	case p.header.Person && p.header.Name && p.digits == 0:

@@ -34,7 +34,9 @@ func (p *profile) personalValues() string {
 	}
 	counts, commonest := map[string]int{}, ""
 	for _, value := range values {
-		if what := p.personalValue(value); what != "" {
+		// The number of an invoice can have the form of a phone number. It is never listed anyway.
+		what := p.personalValue(value)
+		if what != "" && (what != coltype.Phones || !p.header.Reference) {
 			if counts[what]++; counts[what] > counts[commonest] {
 				commonest = what
 			}
@@ -110,9 +112,9 @@ func (p *profile) isOpaqueKey(word string) bool {
 // separately that the column as a whole is not personal.
 func (p *profile) looksImpersonal(word string) bool {
 	switch {
-	case p.personalValue(word) != "", !p.header.Item && coltype.FullName(word):
+	case p.personalValue(word) != "", !p.vouched && !p.header.Item && coltype.FullName(word):
 		return false
-	case p.header.Thing():
+	case p.header.Thing(), p.vouched:
 		return true
 	}
 	// Reject machine-generated ids and people's names. A two-character value is not treated as a

@@ -85,6 +85,10 @@ type profile struct {
 	listsRange    bool // whether the categories are a range of integers, and not values from rows
 	namesNodes    bool // whether the column says which node each row belongs to
 	role
+	kind         schemas.Kind // the kind that the caller chose, if any
+	vouched      bool         // whether the caller overrode the guess that the values are people's names
+	hidesRemarks bool         // whether remarks count as missing; see schemas.IsRemark
+	score        float64      // see Summary.Score
 
 	// measured holds the value of a derived column in each sampled row. Durations are in seconds.
 	measured []float64
@@ -129,7 +133,7 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 	p := &profile{name: name, header: coltype.Of(name), probe: probe, sampler: s,
 		words: map[string]int{}, bytesLeft: min(maxWordBytes, maxWordBytesTotal/among),
 		unique: true, whole: true, rising: true, bare: true, line: new(int), low: math.Inf(1),
-		high: math.Inf(-1), last: math.Inf(-1), offsets: offsets{}}
+		high: math.Inf(-1), last: math.Inf(-1), offsets: offsets{}, score: math.NaN()}
 	if p.header.Item {
 		p.bytesLeft = min(maxItemBytes, itemShares*maxWordBytesTotal/among)
 	}
@@ -147,7 +151,7 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 // observe adds a value to the profile.
 func (p *profile) observe(text string) error {
 	text = strings.TrimSpace(text)
-	if text == "" || p.probe.IsMissing(text) {
+	if text == "" || p.probe.IsMissing(text) || p.hidesRemarks && schemas.IsRemark(text) {
 		return nil
 	}
 	if !utf8.ValidString(text) {
@@ -184,7 +188,7 @@ func (p *profile) observe(text string) error {
 // countNonNumber increments p.nonNumbers if the value is not a number. It is called only for
 // columns that have already failed to parse as numeric.
 func (p *profile) countNonNumber(text string) {
-	if hasLeadingZero(text) {
+	if hasLeadingZero(text) && p.kind != schemas.Numeric {
 		p.nonNumbers = maxNonNumbers
 	} else if !p.probe.Accepts(p.candidate(schemas.Numeric).schema, text) {
 		p.nonNumbers, p.firstNonNumber = p.nonNumbers+1, cmp.Or(p.firstNonNumber, text)
@@ -254,7 +258,7 @@ func (p *profile) try(t *candidate, text string) {
 	case c.Kind == schemas.Boolean:
 		t.rejected = strings.EqualFold(text, "ja") || strings.EqualFold(text, "nein")
 	case c.Kind == schemas.Numeric:
-		t.rejected = hasLeadingZero(text)
+		t.rejected = hasLeadingZero(text) && p.kind != schemas.Numeric
 		p.bare = p.bare && parse.IsPlainNumber(text)
 		p.number(into[0])
 		p.checks.Amount(*p.line, text)

@@ -180,7 +180,7 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	}
 	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
 	when.note, customer.note = "", ""
-	if guests := d.rows - customer.values; guests > 0 {
+	if guests := customer.missing(d.rows); guests > 0 {
 		customer.note = format.Plural(fmt.Sprint(guests), "row has no "+buyer+" and is",
 			"rows have no "+buyer+" and are") + " skipped"
 		out.Remarks = append(out.Remarks, customer.note)
@@ -190,10 +190,6 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 		when.note = fmt.Sprintf("%d rows have no time; --skip-bad skips them", undated)
 	}
 	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+undated)
-	if customer.nullWords > 0 {
-		customer.note = joinNotes(customer.note,
-			"markers such as NA are treated as a customer id unless you list them in --missing")
-	}
 	out.Schema.Baskets = true
 	used := []*profile{item, customer, when}
 	for _, p := range d.purchaseColumns(used) {

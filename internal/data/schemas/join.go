@@ -78,7 +78,7 @@ func (s *Schema) join(c Column, old *Column) Column {
 		c.Min, c.Max = min(c.Min, old.Min), max(c.Max, old.Max)
 	}
 	c.LongTail = c.LongTail && c.Min >= 0
-	old.Open, old.LongTail = c.Open, c.LongTail
+	old.Open, old.LongTail, old.Remarks = c.Open, c.LongTail, old.Remarks || c.Remarks
 	return c
 }
 

@@ -144,6 +144,8 @@ type Column struct {
 	// Since names the time column. The cells of this numeric column are then dates, and its value is
 	// the time from the row's time to that date, in the unit that Duration gives.
 	Since string `json:"since,omitempty"`
+	// Remarks makes a numeric or time column read words such as "not weighed" as missing values.
+	Remarks bool `json:"remarks,omitempty"`
 	// Group marks the column that identifies rows that belong together, such as an order's lines.
 	// They share their split. The column is not a feature.
 	Group bool `json:"group,omitempty"`
@@ -413,6 +415,7 @@ func (c *Column) checkFields() error {
 		{c.Zone != "", "zone", []Kind{Time}},
 		{c.OneOf != nil || c.Filled, "oneOf or filled", []Kind{Boolean}},
 		{c.Duration != "" || c.Since != "", "duration or since", []Kind{Numeric}},
+		{c.Remarks, "remarks", []Kind{Numeric, Time}},
 		{c.Entity, "entity", []Kind{Key}},
 		{c.FromHistory, "fromHistory", []Kind{Numeric}},
 		{c.Quantity, "quantity", []Kind{Numeric}},
@@ -703,7 +706,7 @@ func (c *Column) parse(text string) (float64, error) {
 	if IsDerived(c) {
 		return c.parseDerived(text)
 	}
-	if text == "" {
+	if text == "" || c.Remarks && IsRemark(text) {
 		return c.missing()
 	}
 	switch c.Kind {

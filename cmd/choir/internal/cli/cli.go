@@ -18,6 +18,8 @@ import (
 // Terminal holds a command's output streams. Data goes to Out and messages go to Err.
 type Terminal struct {
 	Out, Err io.Writer
+	// Args is the command line, without the name of the program.
+	Args []string
 	// ScryptWork is the scrypt work factor for new passphrases. Only tests set it; 0 selects the
 	// default.
 	ScryptWork int

@@ -46,25 +46,30 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 	if err := from.declareNoCustomers(d.Schema); err != nil {
 		return nil, err
 	}
-	printWarnings(t, d)
+	var messages bytes.Buffer
+	later := &cli.Terminal{Err: &messages}
+	printWarnings(later, d)
 	noteLanguages(d, found, file, d.How)
-	explainChoices(t, d, from.DraftFlags, guessedPositive(how, d.How))
-	if from.ForTable {
-		explainKey(t, d, from.Key != nil)
-		markShareable(t, d.Schema)
-	} else {
-		explainMissingKey(t, d)
+	from.finish(later, d, guessedPositive(how, d.How))
+	if _, err := from.showColumns(t, d, d.How.Positive, nil); err != nil {
+		return nil, err
 	}
-	if from.ForTable || d.Schema.Gathers() {
-		explainOwner(t, d, from.Owner)
-	}
+	fmt.Fprint(t.Err, &messages)
 	if needed := readFlags(d.How); needed != readFlags(how) && needed != "" {
 		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)
 	}
-	d.Schema.LogPredictions = schemas.CanLogPredictions(d.Schema)
-	d.Schema.ReplaceGroups = schemas.CanReplaceGroups(d.Schema)
 	text, err := draftText(d, filepath.Base(path))
 	return &Drafted{d, text, flags.withDetected(from.Format, d.How)}, err
+}
+
+// finish gives a draft the settings of a new table and its comments, and prints its notes. See
+// commentChoices for `guessed`.
+func (from SchemaSource) finish(t *cli.Terminal, d *infer.Draft, guessed string) {
+	d.Schema.LogPredictions = schemas.CanLogPredictions(d.Schema)
+	d.Schema.ReplaceGroups = schemas.CanReplaceGroups(d.Schema)
+	commentChoices(d, guessed)
+	from.printGaps(t, d)
+	markShareable(t, d.Schema)
 }
 
 // guessedPositive returns the label value that a draft took for true without being told, or "".

@@ -1,6 +1,7 @@
 package rowsfile
 
 import (
+	"cmp"
 	"reflect"
 
 	"choir.example/internal/data/infer"
@@ -15,7 +16,7 @@ type DraftFlags struct {
 	Time       string   `help:"The time column, which says when each prediction is made. A replay also accepts a column of numbers, such as years. Default: the earliest date that most rows have." placeholder:"COLUMN" group:"Label and time:"`
 	LabelDelay string   `help:"How long after a row's time its label is final, such as 30d. Younger rows are stored, but not used for training or evaluation." placeholder:"DURATION" group:"Label and time:"`
 	Ignore     []string `help:"Do not use this column as an input. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
-	Keep       []string `help:"Use this column as an input, although it would be ignored. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
+	Keep       []string `help:"Use this column as an input, even if it looks personal, and confirm that it is known at prediction time. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Key        []string `help:"A column that identifies each row, or none. Repeat the flag for a key of several columns. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Group      string   `help:"The column that identifies rows that belong together, such as the order number, or none. Such rows share their split. Default: inferred." placeholder:"COLUMN" group:"Columns:"`
 	Inherit    []string `help:"A column whose empty cells take the value from the first row of their group, or none. Can be repeated. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`
@@ -33,9 +34,11 @@ type DraftFlags struct {
 func (f DraftFlags) Given() bool { return !reflect.ValueOf(f).IsZero() }
 
 // inferOptions returns the options for inferring a schema.
-func (from SchemaSource) inferOptions() infer.JointOptions {
+func (from *SchemaSource) inferOptions() infer.JointOptions {
+	from.summaries = cmp.Or(from.summaries, new([]infer.Summary))
 	return infer.JointOptions{DraftOptions: from.Draft, Choices: infer.Choices(from.DraftFlags),
-		AnyTime: from.Dated, Identify: from.ForTable, Forecast: from.Draft.Assume}
+		AnyTime: from.Dated, Identify: from.ForTable, Forecast: from.Draft.Assume,
+		Summaries: from.summaries}
 }
 
 // refuseDraftFlags returns an error if a flag would change a draft, although the user has supplied
@@ -50,7 +53,7 @@ func (from SchemaSource) refuseDraftFlags() error {
 		return nil
 	}
 	return usererr.Usage("--filled, --since, --time, --label-delay, --ignore, --keep, --key, --group, "+
-		"--inherit, --history, --horizon, --public-values and --baskets change a drafted schema, "+
-		"but not one that you supply",
+		"--inherit, --history, --horizon, --public-values, --pending, --kind and --baskets change a "+
+		"drafted schema, but not one that you supply",
 		"make the change in the schema file, or omit --schema")
 }

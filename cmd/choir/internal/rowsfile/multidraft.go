@@ -1,19 +1,21 @@
 package rowsfile
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // SharedDraft is a single schema that fits the files of several shops.
@@ -26,6 +28,8 @@ type SharedDraft struct {
 	// PersonalNodes is true if the column that divides the rows among nodes (--nodes-by) appears to
 	// identify people.
 	PersonalNodes bool
+	Columns       *columntable.Table
+	OpenRows      *leakage.Report // the result of SchemaSource.Review
 }
 
 // DraftShared infers a schema that fits the files of all shops. If from.Schema is set, it instead
@@ -60,38 +64,34 @@ func DraftShared(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*S
 	for i := range c.Shops {
 		c.Shops[i].Read = from.Flags.withDetected(from.Format, joint.Settings[i])
 	}
+	// The table comes first, but only the review completes it.
+	var messages bytes.Buffer
+	later := &cli.Terminal{Err: &messages}
+	defer func() { fmt.Fprint(t.Err, &messages) }()
 	if from.Review != nil {
-		err = from.Review(d, c.Shops)
+		c.OpenRows, err = from.Review(from, later, d, c.Shops)
 	}
-	printWarnings(t, d) // after the review, which settles some of them
+	printWarnings(later, d) // after the review, which settles some of them
 	if err != nil {
 		return nil, err
 	}
 	c.Schema, c.Trial, c.PersonalNodes = d.Schema, d.Schema, joint.NodesArePeople
-	if from.Schema != "" {
-		return c, nil
+	if from.Schema == "" {
+		for i, file := range files {
+			noteLanguages(d, format, file.Reader, joint.Settings[i])
+		}
+		d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
+		encoder := encoderloader.RelativeTo(from.Out, from.Encoder, ".")
+		if err := setEncoder(later, d.Schema, encoder); err != nil {
+			return nil, err
+		}
+		from.finish(later, d, guessedPositive(how, joint.Settings[0]))
+		c.Trial = infer.WithAllLabels(d)
+		if c.Text, err = draftText(d, names...); err != nil {
+			return nil, err
+		}
 	}
-	if from.Draft.Label == "" {
-		fmt.Fprintf(t.Err, "the label is %s; choose another with --label\n", d.Schema.Label)
-	}
-	for i, file := range files {
-		noteLanguages(d, format, file.Reader, joint.Settings[i])
-	}
-	d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
-	encoder := encoderloader.RelativeTo(from.Out, from.Encoder, ".")
-	if err := setEncoder(t, d.Schema, encoder); err != nil {
-		return nil, err
-	}
-	explainChoices(t, d, from.DraftFlags, guessedPositive(how, joint.Settings[0]))
-	explainKey(t, d, from.Key != nil)
-	explainTextAndZone(t, d)
-	explainOwner(t, d, from.Owner)
-	markShareable(t, d.Schema)
-	d.Schema.LogPredictions = schemas.CanLogPredictions(d.Schema)
-	d.Schema.ReplaceGroups = schemas.CanReplaceGroups(d.Schema)
-	printIgnored(t, d)
-	c.Trial = infer.WithAllLabels(d)
-	c.Text, err = draftText(d, names...)
+	c.Columns, err = from.showColumns(t, d, joint.Settings[0].Positive, c.OpenRows)
 	return c, err
 }
 
@@ -121,53 +121,4 @@ func fileNames(shops []shopsfile.Shop) (names []string) {
 		names = append(names, name)
 	}
 	return names
-}
-
-// explainKey prints a note about a draft's key, and adds it to the draft's comments.
-func explainKey(t *cli.Terminal, d *infer.Draft, keyGiven bool) {
-	switch keys := schemas.NewKeys(d.Schema); {
-	case keys == nil && (keyGiven || d.Schema.LabelDelay != ""):
-		explainMissingKey(t, d)
-	case keys == nil && d.Schema.Baskets:
-		fmt.Fprintln(t.Err, "note: the schema has no key. If exports overlap, the basket recommender "+
-			"counts identical rows once, but they are stored twice; to avoid that, choose a key with "+
-			"--key; see docs/how-to/keys.md")
-	case keys == nil:
-		fmt.Fprintln(t.Err, "note: the schema has no key, because no column reliably identifies a row "+
-			"(row numbers do not). Later exports must not overlap unless you choose a key with --key; "+
-			"see docs/how-to/keys.md")
-	default:
-		const note = "a later row with the same key replaces the stored one, so exports may overlap"
-		if !keyGiven {
-			fmt.Fprintf(t.Err, "note: the key is %s: %s; change it with --key\n",
-				strings.Join(keys.Columns(), " and "), note)
-		}
-		first := keys.Columns()[0]
-		d.Notes[first] = strings.TrimSuffix(note+"; "+d.Notes[first], "; ")
-	}
-}
-
-// explainTextAndZone prints notes about a draft's text columns and time zone.
-func explainTextAndZone(t *cli.Terminal, d *infer.Draft) {
-	if at := slices.IndexFunc(d.Schema.Columns, hashesText); at >= 0 {
-		fmt.Fprintf(t.Err, "note: column %s is read as %s\n", d.Schema.Columns[at].Name,
-			encoderAdvice(d))
-	}
-	warned := slices.ContainsFunc(d.Warnings,
-		func(w string) bool { return strings.Contains(w, "--zone") })
-	if zone := d.Schema.Zone(); zone != "" && !warned {
-		fmt.Fprintf(t.Err, "note: hours and days are in the time zone %s; choose another with --zone, "+
-			"such as --zone Europe/Berlin\n", zone)
-	}
-}
-
-// printIgnored prints the columns that the drafted schema ignores.
-func printIgnored(t *cli.Terminal, d *infer.Draft) {
-	if n := len(d.Schema.Ignore); n > maxShown {
-		fmt.Fprintf(t.Err, "note: %d columns are ignored; %s lists them, with the reasons\n", n,
-			shopsfile.Schema)
-	} else if n > 0 {
-		fmt.Fprintf(t.Err, "note: ignored columns: %s; see %s for the reasons\n",
-			firstNames(d.Schema.Ignore), shopsfile.Schema)
-	}
 }

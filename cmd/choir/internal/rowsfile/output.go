@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer"
@@ -103,7 +104,10 @@ type SchemaSource struct {
 
 	// Review, if not nil, is called by DraftShared before it explains the schema and formats it as
 	// text. The shops have their format options by then. It may change an inferred draft.
-	Review func(d *infer.Draft, shops []shopsfile.Shop) error
+	Review func(SchemaSource, *cli.Terminal, *infer.Draft, []shopsfile.Shop) (*leakage.Report, error)
+	// Show, if not nil, receives the table of columns, which otherwise goes to standard error.
+	Show      func(*columntable.Table) error
+	summaries *[]infer.Summary // see infer.JointOptions
 }
 
 // WriteSchema writes the schema that choir try drafts, or a copy of the user's, to the directory.
@@ -117,16 +121,7 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 	if from.Schema != "" {
 		return o.copySchema(from)
 	}
-	from.Review = func(d *infer.Draft, shops []shopsfile.Shop) error {
-		if _, err := from.CheckLeakage(t, d, shops); err != nil {
-			return err
-		}
-		if from.Dated {
-			keepDateColumn(t, &Drafted{Draft: d, Read: shops[0].Read}, from)
-		}
-		ignorePeriod(d, from.Time)
-		return nil
-	}
+	from.Review = SchemaSource.reviewForReplay
 	d, err := DraftShared(t, []shopsfile.Shop{{File: from.File}}, from)
 	if errors.Is(err, leakage.ErrNoInputs) {
 		from.keepLate = true
@@ -136,6 +131,20 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 		return dialects.Options{}, err
 	}
 	return d.Shops[0].Read, o.WriteIfChanged(SchemaFile, d.Text)
+}
+
+func (from SchemaSource) reviewForReplay(
+	t *cli.Terminal, d *infer.Draft, shops []shopsfile.Shop,
+) (*leakage.Report, error) {
+	report, err := from.CheckLeakage(t, d, shops)
+	if err != nil {
+		return nil, err
+	}
+	if from.Dated {
+		keepDateColumn(t, &Drafted{Draft: d, Read: shops[0].Read}, from)
+	}
+	ignorePeriod(d, from.Time)
+	return report, nil
 }
 
 // ignorePeriod makes an inferred schema ignore the named column, which identifies a span of time,

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
@@ -34,27 +33,4 @@ func (from SchemaSource) checkOwner(s *schemas.Schema) error {
 	}
 	return usererr.Usage(fmt.Sprintf("--owner is %s, but %s", from.Owner, has),
 		"omit --owner or --schema; in a schema, owner: true marks the owner column")
-}
-
-// explainOwner prints a note about the owner column of an inferred schema (d). It also adds the
-// note to that column's comment in the schema.
-func explainOwner(t *cli.Terminal, d *infer.Draft, flag string) {
-	owners := ownerNames(d.Schema)
-	if owners == nil {
-		if flag != infer.None && !d.Schema.NoCustomers {
-			fmt.Fprintln(t.Err, "note: the schema has no owner column, so a customer's rows cannot be "+
-				"erased; if a column identifies customers, select it with --owner COLUMN")
-		}
-		suggestNoCustomers(t, d.Schema)
-		return
-	}
-	const note = "choir data show and choir data erase use this column to find a customer's rows"
-	owner, choice := owners[0], ""
-	if flag == "" && !d.Schema.Gathers() {
-		choice = "; choose another with --owner COLUMN, or none with --owner none"
-	} else if flag == "" {
-		choice = "; it also defines each customer's history; choose another with --owner COLUMN"
-	}
-	fmt.Fprintf(t.Err, "note: the owner column is %s: %s%s\n", owner, note, choice)
-	d.Notes[owner] = strings.TrimSuffix(note+"; "+d.Notes[owner], "; ")
 }

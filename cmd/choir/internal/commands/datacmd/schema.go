@@ -33,6 +33,7 @@ type schemaCommand struct {
 	All    bool   `help:"Also show rare values and values that look like personal data. If a table sets grow: true, imports can add such values to its schema."`
 	Draft  string `help:"Infer and print a draft schema for a CSV, JSON Lines, Parquet or .xlsx file, or for a directory of Parquet files or images. No node is needed." placeholder:"FILE" type:"path"`
 
+	Interactive bool `help:"For --draft: ask for the label, the key, the customer and the inputs that can change, and print the equivalent command."`
 	NoCustomers bool `help:"Declare that the table or draft describes no customers, as with daily totals. Erasures then skip the table."`
 
 	Label   string `help:"For --draft: the column to predict. Default: inferred from the data." placeholder:"COLUMN" group:"Label and time:"`
@@ -46,7 +47,7 @@ type schemaCommand struct {
 // Help returns the detailed text for --help.
 func (schemaCommand) Help() string {
 	return `--draft reads a file in the same way as choir data import, with the same flags, and prints a schema
-that fits its rows. Comments in the draft mark the choices that you need to make.
+that fits its rows. A table on standard error shows each column's role; --interactive asks you.
 
 Flags such as --key, --owner, --group, --time and --ignore override those choices. choir init merges
 the drafts of several parties. A draft lists only the categories, classes and items that at least
@@ -66,6 +67,8 @@ Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 // Run shows, sets or drafts a schema.
 func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
+	case c.Interactive && (c.Draft == "" || rowsfile.IsImageFolder(c.Draft)):
+		return usererr.Usage("--interactive requires --draft with a file of rows", "")
 	case c.NoCustomers && (c.Accept || c.File != "" || rowsfile.IsImageFolder(c.Draft)):
 		return usererr.Usage("--no-customers applies to an existing table or to the draft of a file",
 			"create the table first, or add noCustomers: true to its schema file")
@@ -89,16 +92,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case rowsfile.IsImageFolder(c.Draft):
 		return c.draftFolder(t)
 	case c.Draft != "":
-		d, err := rowsfile.Draft(t, rowsfile.SchemaSource{File: c.Draft, Format: c.Format,
-			Flags: &c.Flags, DraftFlags: c.DraftFlags, ForTable: true, NoCustomers: c.NoCustomers,
-			Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy}})
-		if err == nil {
-			err = d.SetEncoder(t, c.Encoder, c.Draft)
-		}
-		if err == nil {
-			_, err = t.Out.Write(d.Text)
-		}
-		return err
+		return c.draftFile(ctx, t)
 	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Given() ||
 		c.Flags != rowsfile.Flags{Zone: c.Zone}:
 		return usererr.Usage("flags that describe a data file, such as --format and --label, "+
@@ -180,6 +174,26 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			map[bool]string{true: "yes", false: ""}[col.Required])
 	}
 	return tab.Print(t.Out, "no columns")
+}
+
+// draftFile prints the draft for a data file.
+func (c *schemaCommand) draftFile(ctx context.Context, t *cli.Terminal) error {
+	from := rowsfile.SchemaSource{File: c.Draft, Format: c.Format, Encoder: c.Encoder,
+		Flags: &c.Flags, DraftFlags: c.DraftFlags, ForTable: true, NoCustomers: c.NoCustomers,
+		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy}}
+	if c.Interactive {
+		if err := from.Interview(ctx, t, nil); err != nil {
+			return err
+		}
+	}
+	d, err := rowsfile.Draft(t, from)
+	if err == nil {
+		err = d.SetEncoder(t, c.Encoder, c.Draft)
+	}
+	if err == nil {
+		_, err = t.Out.Write(d.Text)
+	}
+	return err
 }
 
 // draftFolder prints the draft for a directory of images.

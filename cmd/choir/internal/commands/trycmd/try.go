@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
@@ -24,7 +25,6 @@ import (
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/tryout"
-	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // Command implements `choir try`.
@@ -32,13 +32,16 @@ type Command struct {
 	cli.OutputFlag
 	Files   []string `arg:"" name:"file" help:"One data file per shop, or a directory of such files: CSV, JSON lines, Parquet or .xlsx, optionally gzipped. A directory of Parquet parts counts as one file." type:"path"`
 	Label   string   `help:"The column to predict. Default: inferred from the files." placeholder:"COLUMN"`
-	NodesBy string   `help:"With a single file: the column that assigns each row to a node, such as the shop. choir up later starts these nodes too, unless the column's values identify people. Default: assign rows to 10 nodes at random." placeholder:"COLUMN"`
-	Open    []string `help:"A file of open rows, whose outcome is not known yet. Inputs that they lack or hold constant are excluded. Can be repeated. Default: the rows without a label." placeholder:"FILE" type:"path" sep:"none"`
+	NodesBy string   `help:"With a single file: the column that assigns each row to a node, such as the shop. choir up later starts these nodes too, unless the column's values identify people. Default: the file is one shop." placeholder:"COLUMN"`
+	Open    []string `help:"A file of open rows, whose outcome is not known yet. Inputs that they lack or hold constant are excluded. Can be repeated. Default: the rows whose label is empty or pending." placeholder:"FILE" type:"path" sep:"none"`
 	Out     string   `help:"Write the output files to DIR. Default: NAME-try for one input called NAME, and shops-try for several inputs." placeholder:"DIR"`
 	Force   bool     `help:"Overwrite the files of an earlier run."`
 	Schema  string   `help:"Use this schema, such as a corrected draft, instead of inferring one." placeholder:"FILE" type:"path"`
 	Encoder string   `help:"Name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
 	Seed    uint64   `help:"Random seed for splitting the rows and for training." placeholder:"N"`
+
+	Interactive bool `help:"Ask for the label, the key, the customer and the inputs that can change, and print the equivalent command. Recommended for your own files."`
+	DryRun      bool `help:"Print the table of columns, and stop before training. Nothing is written."`
 	rowsfile.DraftFlags
 	Format string `help:"Format of the files: csv, jsonl or text. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl,text," default:"" group:"Data file format:"`
 	rowsfile.Flags
@@ -47,8 +50,9 @@ type Command struct {
 // Help returns the detailed text for --help.
 func (Command) Help() string {
 	return `Shows whether federated training improves on local training for your data. Each file is treated as
-the data of one shop; a single file is divided among several nodes. The command infers one schema
-for all files and simulates a federation with each suitable model. Nothing leaves this machine.
+the data of one shop; for a single shop, the model is compared with the baseline. The command infers
+one schema for all files, prints the role of each column, and trains each suitable model. Nothing
+leaves this machine. With your own files, start with --interactive.
 
 Each federated model is compared with:
 
@@ -96,8 +100,14 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	chain, openRows, err := c.draft(t, shops, out)
-	if err != nil {
+	from := c.source(t, out)
+	if c.Interactive {
+		if err := from.Interview(ctx, t, shops); err != nil {
+			return err
+		}
+	}
+	chain, err := rowsfile.DraftShared(t, shops, from)
+	if err != nil || c.DryRun {
 		return err
 	}
 	if err := out.CheckWrite(shopsfile.Schema, chain.Text); err != nil {
@@ -107,7 +117,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	r.OpenRows = openRows
+	r.OpenRows = chain.OpenRows
 	if chain.PersonalNodes {
 		fmt.Fprintf(t.Err, "note: column %s seems to identify people, so choir up will start one node "+
 			"for the whole file. Otherwise, each person's identifier would appear in %s, and the audit "+
@@ -127,22 +137,21 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.print(t, out, r, chain.Shops)
 }
 
-// draft infers or reads the schema, and checks its inputs for target leakage.
-func (c *Command) draft(
-	t *cli.Terminal, shops []shopsfile.Shop, out rowsfile.Output,
-) (chain *rowsfile.SharedDraft, openRows *leakage.Report, err error) {
-	from := rowsfile.SchemaSource{Format: c.Format,
+// source returns the settings for drafting the schema and checking it for target leakage.
+func (c *Command) source(t *cli.Terminal, out rowsfile.Output) rowsfile.SchemaSource {
+	from := rowsfile.SchemaSource{Format: c.Format, Review: rowsfile.SchemaSource.CheckLeakage,
 		Flags: &c.Flags, Schema: c.Schema, DraftFlags: c.DraftFlags, Encoder: c.Encoder,
 		Out: out.Path(""), Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}}
 	for _, path := range c.Open {
 		from.Open = append(from.Open, relativeToWorkDir(path))
 	}
-	from.Review = func(d *infer.Draft, shops []shopsfile.Shop) (err error) {
-		openRows, err = from.CheckLeakage(t, d, shops)
-		return err
+	switch {
+	case c.DryRun && c.JSON():
+		from.Show = func(table *columntable.Table) error { return cli.PrintJSON(t.Out, table) }
+	case c.DryRun:
+		from.Show = func(table *columntable.Table) error { return table.Print(t.Out) }
 	}
-	chain, err = rowsfile.DraftShared(t, shops, from)
-	return chain, openRows, err
+	return from
 }
 
 // findShops returns the shops that the file arguments define, and prints their names.
@@ -209,6 +218,9 @@ func (c *Command) outputFolder() (rowsfile.Output, error) {
 		name = c.Files[0]
 	}
 	out := rowsfile.NewOutput(name, c.Out, "-try", c.Force)
+	if c.DryRun {
+		return out, nil
+	}
 	if cli.Exists(upfolder.Folder(out.Path("")).CoordinatorConfig()) {
 		return out, usererr.WithHint(fmt.Errorf("%s already contains a federation, so its files cannot "+
 			"be overwritten",

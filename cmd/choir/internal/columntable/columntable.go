@@ -1,0 +1,194 @@
+// Package columntable shows the owner of some files what a schema does with each of their columns,
+// and what each value of the label means.
+package columntable
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/schemas"
+)
+
+// Table describes the columns of a draft. Scripts depend on its JSON encoding, which has no examples.
+type Table struct {
+	Columns []Column `json:"columns"` // see rank for the order
+	Label   string   `json:"label"`
+	Values  []Value  `json:"label_values,omitempty"` // most frequent first
+}
+
+// Role says what a schema does with a column.
+type Role string
+
+const (
+	Label     Role = "label"
+	Time      Role = "time"
+	Key       Role = "key"
+	Group     Role = "group"
+	Customer  Role = "customer"
+	History   Role = "history"
+	Quantity  Role = "quantity"
+	Cancelled Role = "cancelled"
+	Input     Role = "input"
+	LeftOut   Role = "left out"
+)
+
+// roles lists the roles in the order of the table.
+var roles = []Role{Label, Time, Key, Group, Customer, History, Quantity, Cancelled, Input, LeftOut}
+
+// Column is one line of the table.
+type Column struct {
+	Name  string       `json:"name"`
+	Roles []Role       `json:"roles"`
+	Kind  schemas.Kind `json:"kind,omitempty"` // of an input or the label
+	// Score is the fraction of the label's variation that the column explains alone.
+	Score *float64 `json:"score,omitempty"`
+	// Detail says how the column is read, or why it is left out.
+	Detail string `json:"detail,omitempty"`
+
+	Examples  []string `json:"-"`
+	LaterDate bool     `json:"-"` // the column is left out only because it may be known too late
+	Revealing bool     `json:"-"` // see infer.Reveals
+	Suspect   string   `json:"-"` // why the input may be known only afterwards
+}
+
+// Has reports whether the column has a role.
+func (c Column) Has(role Role) bool { return slices.Contains(c.Roles, role) }
+
+// Strength returns the column's score, or 0 if it has none.
+func (c Column) Strength() float64 { return *cmp.Or(c.Score, new(float64)) }
+
+// rank orders the table by role, and then by score.
+func rank(a, b Column) int {
+	return cmp.Or(slices.Index(roles, a.Roles[0])-slices.Index(roles, b.Roles[0]),
+		cmp.Compare(b.Strength(), a.Strength()))
+}
+
+// New describes a draft. `files` is nil if the user wrote the schema. `positive` is the format option
+// that names the label's true value.
+func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
+	s := d.Schema
+	if files == nil {
+		files = declared(s)
+	}
+	t := &Table{Label: s.Label}
+	for _, own := range files {
+		c := Column{Name: own.Name, Examples: own.Examples, Revealing: infer.Reveals(d, own.Name)}
+		if !math.IsNaN(own.Score) {
+			c.Score = new(max(0, own.Score))
+		}
+		if k := schemas.ColumnIndex(s, own.Name); k >= 0 {
+			c.describe(s, &s.Columns[k])
+		} else {
+			c.describeIgnored(d)
+		}
+		if own.Name == s.Label {
+			t.Values = labelValues(s.LabelColumn(), own, d.Rows, positive)
+		}
+		t.Columns = append(t.Columns, c)
+	}
+	slices.SortStableFunc(t.Columns, rank)
+	return t
+}
+
+// declared returns the columns that a schema expects in files, except for pixels.
+func declared(s *schemas.Schema) (files []infer.Summary) {
+	for _, c := range s.Columns {
+		pixel := s.Image != nil && c.Kind == schemas.Numeric && c.Name != s.Label
+		if c.Of == "" && !pixel && !slices.Contains(s.Ignore, c.Name) {
+			files = append(files, infer.Summary{Name: c.Name, Score: math.NaN()})
+		}
+	}
+	for _, name := range s.Ignore {
+		files = append(files, infer.Summary{Name: name, Score: math.NaN()})
+	}
+	return files
+}
+
+func (c *Column) describe(s *schemas.Schema, own *schemas.Column) {
+	label := own.Name == s.Label
+	has := map[Role]bool{Label: label, Time: own.Kind == schemas.Time, Key: own.Key, Group: own.Group,
+		Customer: own.Owner, History: hasHistory(s, own.Name), Quantity: own.Quantity,
+		Cancelled: own.Cancelled, Input: own.Feature() && !label}
+	has[LeftOut] = !slices.ContainsFunc(roles, func(r Role) bool { return has[r] })
+	c.Roles = slices.DeleteFunc(slices.Clone(roles), func(r Role) bool { return !has[r] })
+	var details []string
+	add := func(applies bool, text string) {
+		if applies {
+			details = append(details, text)
+		}
+	}
+	if label || has[Input] {
+		c.Kind, details = own.Kind, []string{kindText(own)}
+	}
+	if !has[Input] || own.Kind == schemas.Text {
+		c.Score = nil
+	}
+	for _, part := range s.Columns {
+		add(part.Part != "" && part.Of == own.Name, part.Part)
+	}
+	if label && schemas.IsForecast(s) {
+		details = append(details, "forecast "+s.History.Horizon+" ahead")
+	}
+	add(own.Zone != "", "zone "+own.Zone)
+	add(label && s.LabelDelay != "", "final after "+s.LabelDelay)
+	add(label && s.Baskets, "recommended")
+	add(own.Remarks, "remarks are missing values")
+	add(own.Inherit, "inherited")
+	add(own.Group && s.ReplaceGroups, "a later file replaces its rows")
+	c.Detail = strings.Join(details, ", ")
+}
+
+func hasHistory(s *schemas.Schema, column string) bool {
+	return s.History != nil && slices.ContainsFunc(s.History.By, func(entity string) bool {
+		return slices.Contains(schemas.EntityColumns(s, entity), column)
+	})
+}
+
+func kindText(c *schemas.Column) string {
+	switch {
+	case c.Duration != "":
+		return schemas.Derivation(c)
+	case c.Categories != nil:
+		return fmt.Sprintf("%s (%d)", c.Kind, len(c.Categories))
+	case c.Hashed:
+		return "hashed id"
+	}
+	return string(c.Kind)
+}
+
+func (c *Column) describeIgnored(d *infer.Draft) {
+	c.Roles, c.Detail = []Role{LeftOut}, "ignored by the schema"
+	for _, ignored := range d.Ignored {
+		if ignored.Name == c.Name {
+			// The advice after the reason remains in the schema's comment.
+			c.Detail, _, _ = strings.Cut(ignored.Why, "; ")
+			c.LaterDate = ignored.As != nil && ignored.As.Since != ""
+		}
+	}
+}
+
+// Named returns the names of the columns that have a role.
+func (t *Table) Named(role Role) (names []string) {
+	for _, c := range t.Columns {
+		if c.Has(role) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// Unconfirmed returns the inputs that can change and that are not among the confirmed columns,
+// strongest first.
+func (t *Table) Unconfirmed(confirmed []string) (inputs []Column) {
+	for _, c := range t.Columns {
+		same := func(name string) bool { return infer.SameName(name, c.Name) }
+		if c.Has(Input) && !c.Has(Key) && !slices.ContainsFunc(confirmed, same) {
+			inputs = append(inputs, c)
+		}
+	}
+	return inputs
+}
