@@ -26,12 +26,20 @@ type labelRange struct {
 	text      string
 }
 
-func labelRanges(s *schemas.Schema, rows []schemas.Row) (all []labelRange) {
-	label, place := s.LabelColumn(), s.LabelPlace()
-	var values []float64
-	for _, row := range rows {
-		values = append(values, row[place])
-	}
+// Labels holds the labels of some rows. It tests whether changes go with them, which needs no model.
+type Labels struct {
+	values []float64
+	ranges []labelRange
+	groups int
+}
+
+// NewLabels takes each row's value of the label column, and the number of independent rows.
+func NewLabels(label *schemas.Column, values []float64, groups int) Labels {
+	return Labels{values, labelRanges(label, values), groups}
+}
+
+func labelRanges(label *schemas.Column, values []float64) (all []labelRange) {
+	values = slices.DeleteFunc(slices.Clone(values), math.IsNaN)
 	slices.Sort(values)
 	if label.Kind != schemas.Numeric {
 		for _, x := range slices.Compact(values) {
@@ -53,55 +61,66 @@ func labelRanges(s *schemas.Schema, rows []schemas.Row) (all []labelRange) {
 	return all
 }
 
-// describe says how often a column changed. `suspect` is false if the changes look like corrections.
-func (c *comparison) describe(column string) (change Change, suspect bool) {
-	from, to := c.origins.Schema.Place(column)
-	changed, all := make([]bool, len(c.after)), tally{}
-	for i := range changed {
-		changed[i] = !Same(c.before[i][from:to], c.after[i][from:to])
-		all.add(changed[i])
+// Describe says how often a column changed. `first` holds each row's value before any change.
+// `suspect` is false if the changes look like corrections.
+func (l Labels) Describe(column string, first []float64, changed []bool) (_ Change, suspect bool) {
+	change := l.Associate(column, changed)
+	return change, change.Where != "" || change.Share >= minRoutine && isRoutine(first, changed)
+}
+
+// Associate finds the labels whose rows changed clearly more often than the others, if any.
+func (l Labels) Associate(column string, changed []bool) Change {
+	var all tally
+	for _, one := range changed {
+		all.add(one)
 	}
+	change, strongest := Change{Column: column, Share: all.share()}, float64(minEvidence)
 	if all.changed == 0 {
-		return change, false
+		return change
 	}
-	change = Change{Column: column, Share: all.share()}
-	label, strongest := c.origins.Schema.LabelPlace(), float64(minEvidence)
-	for _, r := range c.labels {
+	for _, r := range l.ranges {
 		var in tally
-		for i, row := range c.after {
-			if row[label] >= r.low && row[label] <= r.high {
+		for i, label := range l.values {
+			if label >= r.low && label <= r.high {
 				in.add(changed[i])
 			}
 		}
 		out := tally{all.rows - in.rows, all.changed - in.changed}
-		g := 2 * (in.logLikelihood() + out.logLikelihood() - all.logLikelihood())
-		g *= float64(c.groups) / all.rows // the rows of a group change together
+		g := GStatistic(in.changed, in.rows, out.changed, out.rows)
+		g *= float64(l.groups) / all.rows // the rows of a group change together
 		if g > strongest && in.share()-out.share() >= minExcess {
 			change, strongest = Change{column, in.share(), r.text, out.share(), false}, g
 		}
 	}
-	return change, change.Where != "" || all.share() >= minRoutine && c.isRoutine(from, changed)
+	return change
 }
 
 // isRoutine reports whether most of a column's values arrive after the prediction. The new value
 // can then go with the label although the change does not, as with a rating. Rows that keep the
 // most common first value, such as an empty cell, do not count.
-func (c *comparison) isRoutine(place int, changed []bool) bool {
+func isRoutine(first []float64, changed []bool) bool {
 	counts, common := map[uint64]int{}, uint64(0)
-	for _, row := range c.before {
-		x := math.Float64bits(row[place])
+	for _, value := range first {
+		x := math.Float64bits(value)
 		counts[x]++
 		if counts[x] > counts[common] {
 			common = x
 		}
 	}
 	var others tally
-	for i, row := range c.before {
-		if changed[i] || math.Float64bits(row[place]) != common {
+	for i, value := range first {
+		if changed[i] || math.Float64bits(value) != common {
 			others.add(changed[i])
 		}
 	}
 	return others.share() >= .75
+}
+
+// GStatistic measures the evidence that the rates a/rowsA and b/rowsB differ. With equal rates, it
+// exceeds x with a probability of about exp(-x/2) at most.
+func GStatistic(a, rowsA, b, rowsB float64) float64 {
+	apart := tally{rowsA, a}.logLikelihood() + tally{rowsB, b}.logLikelihood()
+	return 2 * (apart - tally{rowsA + rowsB, a + b}.logLikelihood())
 }
 
 type tally struct{ rows, changed float64 }

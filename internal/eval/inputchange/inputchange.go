@@ -115,8 +115,7 @@ type comparison struct {
 	predictor     scorecard.Predictor
 	before, after []schemas.Row
 	origins       scorecard.Origins
-	groups        int // number of independent rows
-	labels        []labelRange
+	labels        Labels
 }
 
 func newComparison(
@@ -126,12 +125,24 @@ func newComparison(
 	known, groups := scorecard.NewKnown(schema), schemas.NewGroupCounter(schema)
 	known.Add(after)
 	origins := scorecard.Origins{Schema: schema}
+	var labels []float64
+	place := schema.LabelPlace()
 	for _, row := range after {
+		labels = append(labels, row[place])
 		origins.Rows = append(origins.Rows,
 			scorecard.Origin{Row: row, Time: math.NaN(), Group: int32(groups.Add(row))})
 	}
-	return &comparison{s.Comparing(known), p, before, after, origins, groups.Count(),
-		labelRanges(schema, after)}
+	return &comparison{s.Comparing(known), p, before, after, origins,
+		NewLabels(schema.LabelColumn(), labels, groups.Count())}
+}
+
+func (c *comparison) describe(column string) (change Change, suspect bool) {
+	from, to := c.origins.Schema.Place(column)
+	first, changed := make([]float64, len(c.before)), make([]bool, len(c.before))
+	for i, row := range c.before {
+		first[i], changed[i] = row[from], !Same(row[from:to], c.after[i][from:to])
+	}
+	return c.labels.Describe(column, first, changed)
 }
 
 // inflate reports whether the final values of some columns improve the metric clearly, whether the
