@@ -41,7 +41,8 @@ func TestAReplayDraftsTheSchemaOfTry(t *testing.T) {
 	if got != want {
 		t.Errorf("a replay drafts\n%s\nand try\n%s", got, want)
 	}
-	for _, part := range []string{"name: shop", "key: true", "owner: true", "tip  # target leakage"} {
+	for _, part := range []string{"name: shop", "key: true", "owner: true",
+		"tip  # known only afterwards"} {
 		if !strings.Contains(got, part) {
 			t.Errorf("no %q in\n%s", part, got)
 		}

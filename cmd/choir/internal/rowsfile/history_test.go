@@ -104,7 +104,7 @@ func TestDraftsChooseAHistory(t *testing.T) {
 		"events": {file: payments, flags: DraftFlags{LabelDelay: "7d"}, not: "T1",
 			want: "{by: [customer_id, terminal, courier_id], number: amount}"},
 		"a late entity": {file: paymentsFile(40), flags: DraftFlags{LabelDelay: "7d"},
-			want: "by: [customer_id, terminal]|courier_id  # target leakage"},
+			want: "by: [customer_id, terminal]|courier_id  # known only afterwards"},
 		"no owner": {file: payments, want: "by: [terminal]",
 			flags: DraftFlags{LabelDelay: "7d", Owner: "none", Ignore: []string{"courier_id"}}},
 		"no delay": {file: payments, want: "such as --label-delay 30d", not: "history:"},

@@ -82,9 +82,6 @@ func printFindings(t *cli.Terminal, r *leakage.Report) {
 	} else if !r.Checked {
 		fmt.Fprintf(t.Err, "note: target leakage: %s\n", r.Summary())
 	}
-	for _, note := range r.Notes() {
-		fmt.Fprintf(t.Err, "note: %s\n", note)
-	}
 	for _, warning := range r.Warnings() {
 		fmt.Fprintf(t.Err, "warning: %s\n", warning)
 	}

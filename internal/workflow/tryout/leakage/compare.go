@@ -3,177 +3,177 @@ package leakage
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
-	"strings"
 
-	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/inputchange"
 )
 
 const (
-	// minOddsRatio is how much likelier a placeholder must be in open rows than in labelled rows.
-	// Examples are 50 % against 9 %, 90 % against 47 %, and 100 % against anything less.
-	minOddsRatio = 10
 	// falseAlarms is the probability that chance alone makes any of the inputs differ.
 	falseAlarms = .01
-	// A status can have up to maxPlaceholders values before the outcome, such as "invoiced" and
-	// "shipped". Each must occur in minRepeats open rows, which rules out names and ids.
-	maxPlaceholders, minRepeats = 5, 3
-	// Each must also be minRateRatio times as common as in labelled rows, some of which may be open.
-	minRateRatio = 4
-	// The fractions of rows that count as nearly all, and as hardly any.
-	nearlyAll, hardlyAny = .9, .02
+	// minOddsRatio defines a marked difference, such as 50 % against 9 %, or 90 % against 47 %.
+	minOddsRatio = 10
+	// These are fractions of rows.
+	nearlyAll, most, hardlyAny = .9, .5, .02
 )
 
-// share counts the rows that hold certain values.
+// comparison compares the open rows with the labelled rows of their own shops, or of all shops if
+// theirs are unknown.
+type comparison struct {
+	table
+	shops  [][]*row // the labelled rows of each shop, in time order
+	days   [][]*row // those of each shop's days that have several rows; nil if too few do
+	labels inputchange.Labels
+}
+
+func newComparison(t *table) *comparison {
+	x, shopOf := &comparison{table: *t}, func(r *row) string { return r.shop }
+	slices.SortStableFunc(t.labelled, func(a, b *row) int { return cmp.Compare(a.time, b.time) })
+	shops, open := groupBy(t.labelled, shopOf), groupBy(t.open, shopOf)
+	known := shareOf(t.open, func(r *row) bool { return shops[r.shop] != nil }).rate() >= most
+	for _, name := range slices.Sorted(maps.Keys(shops)) {
+		if !known || open[name] != nil {
+			x.shops = append(x.shops, shops[name])
+		}
+	}
+	x.labelled = slices.Concat(x.shops...)
+	x.days, x.labels = daysOf(x.shops), t.labelsOf(x.labelled)
+	return x
+}
+
+// review returns the zero Finding unless an input differs in the open rows.
+func (x *comparison) review(c *column) Finding {
+	if c.absent {
+		return Finding{c.Name, "the open rows lack this column", late, "absent from the open rows"}
+	}
+	f, other := x.placeholder(c), cmp.Or(x.movedDate(c), x.outcomeValue(c))
+	if other.verdict > f.verdict {
+		return other
+	}
+	return f
+}
+
+// placeholder looks for a value that most open rows have, and far fewer labelled rows.
+func (x *comparison) placeholder(c *column) Finding {
+	value := commonValues(c, x.open)[0]
+	open, labelled := shareOf(x.open, c.is(value)), shareOf(x.labelled, c.is(value))
+	constant := open.rate() == 1
+	// Any date may be common in the open rows, because they are recent.
+	isDate := c.Since != "" && value != empty && !constant
+	if isDate || open.rate() < most || !x.farAbove(open, labelled) {
+		return Finding{}
+	}
+	f := Finding{c.Name, difference(c, value, open, labelled), suspect,
+		fmt.Sprintf("constant in all %d open rows", len(x.open))}
+	if value == empty {
+		f.brief = fmt.Sprintf("empty in %.0f of %d open rows", open.hits, len(x.open))
+	}
+	// In a file that is sorted by its label, it is the late columns that come in runs.
+	inRuns := x.comesInRuns(c) && !x.comesInRuns(x.label)
+	switch {
+	case value == empty && labelled.rate() <= hardlyAny:
+		f.verdict = late
+	case inRuns && (value != empty || x.chanceOfDays(c.is(value)) > falseAlarms), c.Key:
+		f.verdict = explained
+	case !constant, x.fillsAShop(c.is(value)):
+	case value == empty, c.texts[value] == "0" && labelled.rate() <= hardlyAny, x.revealsLabel(c),
+		x.days != nil && x.chanceOfDays(c.is(value)) <= falseAlarms && !x.hasTakenOver(c.is(value)):
+		f.verdict = late
+	}
+	return f
+}
+
+// outcomeValue looks for a value that an outcome may write, such as a tag or a fee of 0. It goes
+// with some labels, and open rows have it only about as often as the rows with other labels.
+func (x *comparison) outcomeValue(c *column) Finding {
+	for _, value := range commonValues(c, x.labelled) {
+		open, labelled := shareOf(x.open, c.is(value)), shareOf(x.labelled, c.is(value))
+		if !x.above(labelled, open) || c.Since != "" && value != empty || x.comesInRuns(c) {
+			continue
+		}
+		tie := x.associate(c, value)
+		f := Finding{c.Name, difference(c, value, open, labelled), suspect, "other values in open rows"}
+		if open.hits == 0 && labelled.rate() >= most && x.revealsLabel(c) { // a final status
+			f.verdict = late
+		}
+		if tie.Where != "" && open.rate() <= (labelled.rate()+tie.Elsewhere)/2 ||
+			value != empty && labelled.rate() >= most && x.farAbove(labelled, open) {
+			return f
+		}
+	}
+	return Finding{}
+}
+
+// revealsLabel reports whether one of a column's values nearly determines a label.
+func (x *comparison) revealsLabel(c *column) bool {
+	return slices.ContainsFunc(commonValues(c, x.labelled), func(value uint32) bool {
+		tie := x.associate(c, value)
+		return tie.Where != "" && tie.Share-tie.Elsewhere >= nearlyAll
+	})
+}
+
+func (x *comparison) associate(c *column, value uint32) inputchange.Change {
+	holds := make([]bool, len(x.labelled))
+	for i, r := range x.labelled {
+		holds[i] = c.value(r) == value
+	}
+	return x.labels.Associate(c.Name, holds)
+}
+
+// fillsAShop reports whether the open rows may all come from a shop that always has a value.
+func (x *comparison) fillsAShop(holds func(*row) bool) bool {
+	all := shareOf(x.labelled, holds)
+	return x.open[0].shop == "" && slices.ContainsFunc(x.shops, func(rows []*row) bool {
+		own := shareOf(rows, holds)
+		return own.rate() == 1 && x.above(own, all)
+	})
+}
+
+func difference(c *column, value uint32, open, labelled share) string {
+	return fmt.Sprintf("it is %s in %.0f of %.0f open rows, but in %.0f of %.0f labelled rows",
+		c.name(value), open.hits, open.rows, labelled.hits, labelled.rows)
+}
+
+// commonValues returns a column's ten most common values, in that order.
+func commonValues(c *column, rows []*row) []uint32 {
+	having := groupBy(rows, c.value)
+	values := slices.SortedFunc(maps.Keys(having), func(a, b uint32) int {
+		return cmp.Or(len(having[b])-len(having[a]), cmp.Compare(a, b))
+	})
+	return values[:min(len(values), 10)]
+}
+
+func groupBy[K comparable](rows []*row, key func(*row) K) map[K][]*row {
+	groups := map[K][]*row{}
+	for _, r := range rows {
+		groups[key(r)] = append(groups[key(r)], r)
+	}
+	return groups
+}
+
+// share counts the rows that pass a test.
 type share struct{ hits, rows float64 }
 
-func (s share) rate() float64          { return s.hits / s.rows }
-func (s share) without(in share) share { return share{s.hits - in.hits, s.rows - in.rows} }
+func (s share) rate() float64 { return s.hits / s.rows }
 
-// evidence returns the log-likelihood ratio for two shares having different rates, which is half
-// of the G statistic. With equal rates, it exceeds x with a probability of about exp(-x) at most.
-func evidence(a, b share) float64 {
-	logLikelihood := func(s share) (sum float64) {
-		for _, n := range []float64{s.hits, s.rows - s.hits} {
-			if n > 0 {
-				sum += n * math.Log(n/s.rows)
-			}
-		}
-		return sum
-	}
-	both := share{a.hits + b.hits, a.rows + b.rows}
-	return logLikelihood(a) + logLikelihood(b) - logLikelihood(both)
-}
-
-// significant reports whether two shares differ by more than chance, if the given number of such
-// comparisons is made for each input (Bonferroni correction).
-func (t *table) significant(a, b share, comparisons float64) bool {
-	return evidence(a, b) >= math.Log(comparisons*float64(len(t.inputs))/falseAlarms)
-}
-
-// farAbove reports whether a is significantly higher than b, with minOddsRatio times its odds.
-func (t *table) farAbove(a, b share) bool {
-	return a.hits*(b.rows-b.hits) >= minOddsRatio*b.hits*(a.rows-a.hits) && t.significant(a, b, 1)
-}
-
-// difference describes values of a column that open rows hold far more often than labelled rows.
-type difference struct {
-	column         *column
-	values         []int32 // most common first
-	others         bool    // the difference is in all values except these
-	open, labelled share
-}
-
-func (t *table) differenceIn(c *column, values ...int32) *difference {
-	d := &difference{column: c, values: values}
-	d.open, d.labelled = d.shareOf(t.open), d.shareOf(t.labelled)
-	return d
-}
-
-func (d *difference) holds(r *row) bool {
-	return slices.Contains(d.values, r.values[d.column.at]) != d.others
-}
-
-func (d *difference) shareOf(rows []*row) share {
+func shareOf(rows []*row, holds func(*row) bool) share {
 	s := share{rows: float64(len(rows))}
 	for _, r := range rows {
-		if d.holds(r) {
+		if holds(r) {
 			s.hits++
 		}
 	}
 	return s
 }
 
-// difference returns the values that most open rows hold and labelled rows do not, or nil if there
-// are none. It tries the common values that are rare in labelled rows, and then the most common
-// value alone.
-func (t *table) difference(c *column) *difference {
-	if c.absent { // not a matter of chance, however rarely the column is filled
-		return t.differenceIn(c, empty)
-	}
-	counts := make([]int, len(c.values))
-	var common []int32
-	for _, r := range t.open {
-		if counts[r.values[c.at]]++; counts[r.values[c.at]] == minRepeats {
-			common = append(common, r.values[c.at])
-		}
-	}
-	slices.SortStableFunc(common, func(a, b int32) int { return cmp.Compare(counts[b], counts[a]) })
-	common = common[:min(len(common), maxPlaceholders)]
-	rare := slices.DeleteFunc(slices.Clone(common), func(value int32) bool {
-		d := t.differenceIn(c, value)
-		// Several new numbers are new prices or years, and not placeholders.
-		isAmount := c.Kind == schemas.Numeric && value != common[0] && !c.isBlank(value)
-		return isAmount || d.open.rate() < minRateRatio*d.labelled.rate()
-	})
-	for _, values := range [][]int32{rare, common[:min(len(common), 1)]} {
-		d := t.differenceIn(c, values...)
-		if d.open.rate() >= .5 && t.farAbove(d.open, d.labelled) && !t.mayBeBias(d) {
-			return d
-		}
-	}
-	return nil
+// above reports whether a exceeds b by more than chance, with a Bonferroni correction.
+func (t *table) above(a, b share) bool {
+	g := inputchange.GStatistic(a.hits, a.rows, b.hits, b.rows)
+	return a.rate() > b.rate() && g/2 >= math.Log(float64(len(t.inputs))/falseAlarms)
 }
 
-// mayBeBias reports whether ordinary values merely dominate the unlabelled rows. Those rows are not
-// a fair sample: they can be the cancelled orders of one vendor.
-func (t *table) mayBeBias(d *difference) bool {
-	return t.openIsUnlabelled && d.open.rate() < nearlyAll && d.labelled.rate() > hardlyAny &&
-		!slices.ContainsFunc(d.values, d.column.isBlank)
-}
-
-// erased finds a column that an outcome empties or sets to zero, as a cancellation does to an
-// amount: the blank is tied to the label, and open rows hardly have it. It returns nil otherwise.
-func (t *table) erased(c *column) *difference {
-	for value := range int32(len(c.values)) {
-		if !c.isBlank(value) {
-			continue
-		}
-		blank := t.differenceIn(c, value)
-		if t.farAbove(blank.labelled, blank.open) && t.labelTie(blank.holds) > 0 {
-			d := &difference{column: c, values: blank.values, others: true}
-			d.open, d.labelled = d.shareOf(t.open), d.shareOf(t.labelled)
-			return d
-		}
-	}
-	return nil
-}
-
-// isBlank reports whether a value is empty, zero or false.
-func (c *column) isBlank(value int32) bool { return value == empty || c.values[value] == "0" }
-
-func (d *difference) finding() Finding {
-	var names []string
-	for _, value := range d.values {
-		switch text := d.column.values[value]; {
-		case value == empty:
-			names = append(names, "empty")
-		case text == anyDate, text == earlierDate:
-			names = append(names, text)
-		case d.column.Kind == schemas.Boolean && schemas.IsBoolean(text):
-			names = append(names, fmt.Sprint(text == "1"))
-		case d.column.Kind == schemas.Numeric && d.column.isBlank(value):
-			names = append(names, `"0"`)
-		default:
-			names = append(names, fmt.Sprintf("%.40q", d.column.spellings[value]))
-		}
-	}
-	values := strings.Join(names, " or ")
-	// If most rows of both kinds agree, the evidence is in the exceptions.
-	exceptions := fmt.Sprintf("in %.0f of %.0f open rows, but in %.0f of %.0f labelled rows",
-		d.open.rows-d.open.hits, d.open.rows, d.labelled.rows-d.labelled.hits, d.labelled.rows)
-	f := Finding{Column: d.column.Name}
-	switch {
-	case d.others:
-		f.Reason = fmt.Sprintf("it is %s %s, where this reveals the label", values, exceptions)
-	case d.labelled.rate() <= .5:
-		f.Reason = fmt.Sprintf("it is %s in %.0f %% of the open rows and in %.0f %% of the labelled rows",
-			values, 100*d.open.rate(), 100*d.labelled.rate())
-	case slices.Equal(d.values, []int32{empty}):
-		f.Reason = "it is filled " + exceptions
-	default:
-		f.Reason = fmt.Sprintf("it differs from %s %s", values, exceptions)
-	}
-	return f
+func (t *table) farAbove(a, b share) bool {
+	return t.above(a, b) && a.hits*(b.rows-b.hits) >= minOddsRatio*b.hits*(a.rows-a.hits)
 }

@@ -2,10 +2,8 @@
 // compares labelled rows with open rows, whose outcome is not known yet and which therefore look
 // like the rows that a model will be asked about.
 //
-// An input is late if most open rows lack it or hold a placeholder, while labelled rows do not
-// (compare.go), or if an outcome erases it. It is not late if the calendar or the shop explains the
-// difference (explain.go). Labelled rows that are still open explain nothing (unfinished.go).
-// A date is also late if the outcome moves it (dates.go).
+// It excludes an input only if open rows lack it or hold it constant (compare.go), or if it changes
+// under the same key (pairs.go). Any other difference may be drift, and makes the input a suspect.
 // The check reads cells rather than rows of the schema, because open rows need not fit the schema.
 package leakage
 
@@ -33,7 +31,7 @@ type Config struct {
 	// Open lists files of open rows. If it is empty, the unlabelled rows of Files are the open rows.
 	Open    []File
 	NodesBy string   // the column that names each row's shop; may be empty
-	Keep    []string // inputs that are never excluded
+	Keep    []string // inputs that the user confirmed; they are never excluded
 	Fixed   bool     // the user wrote the schema, so Review must not change it
 }
 
@@ -56,45 +54,44 @@ func Review(d *infer.Draft, c Config) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Rows: len(t.open), Checked: len(t.open) >= minOpenRows, fixed: c.Fixed}
-	if k := schemas.GroupIndex(d.Schema); k >= 0 {
-		r.group = d.Schema.Columns[k].Name
+	r := &Report{Rows: len(t.open), config: c}
+	if t.group != nil {
+		r.group = t.group.Name
 	}
-	if r.Checked && !t.openIsUnlabelled {
-		t.reviewCopies(r)
-	}
-	// Without labelled rows there is nothing to compare, and nothing to train on either.
-	if !r.Checked || len(t.labelled) == 0 {
+	if r.Rows < minOpenRows {
 		return r, nil
 	}
-	if t.time != nil && t.difference(t.time) != nil {
+	if t.time != nil && shareOf(t.open, t.time.is(empty)).rate() >= most {
 		r.LacksTime = t.time.Name
 	}
-	for _, input := range t.inputs[:len(inputs)] {
-		kept := func(name string) bool { return infer.SameName(name, input.Name) }
-		late := t.movedDate(input)
-		if diff := cmp.Or(t.difference(input), t.erased(input)); diff != nil && !t.explains(diff) {
-			late = new(diff.finding())
-			r.Unfinished = max(r.Unfinished, len(t.unfinished(diff)))
-		} else if diff != nil && late == nil {
-			r.Explained = append(r.Explained, diff.finding())
-		}
-		switch {
-		case late == nil:
-		case c.Fixed || slices.ContainsFunc(c.Keep, kept):
-			r.Kept = append(r.Kept, *late)
-		default:
-			r.Excluded = append(r.Excluded, *late)
-		}
+	changes := t.reviewPairs(r)
+	r.Checked = !r.Closed
+	if r.Closed || len(t.labelled) == 0 {
+		return r, nil
 	}
-	for _, date := range t.inputs[len(inputs):] {
-		if late := t.lateDate(date); late != nil {
-			r.Excluded = append(r.Excluded, *late)
-		} else if r.LacksTime == "" && t.isUsable(date) {
-			r.Added = append(r.Added, date.Name)
+	comparison := newComparison(t)
+	for k, input := range t.inputs {
+		f := cmp.Or(changes[input], comparison.review(input))
+		switch {
+		case f.verdict == late && (c.Fixed || c.keeps(input.Name)):
+			r.Kept = append(r.Kept, f)
+		case f.verdict == late:
+			r.Excluded = append(r.Excluded, f)
+		case k >= len(inputs): // a suggested date
+			if f.verdict < suspect && comparison.isPlanned(input) {
+				r.Added = append(r.Added, input.Name)
+			}
+		case f.verdict == suspect:
+			r.Suspects = append(r.Suspects, f)
+		case f.verdict == explained:
+			r.Explained = append(r.Explained, f)
 		}
 	}
 	return r, r.apply(d)
+}
+
+func (c Config) keeps(input string) bool {
+	return slices.ContainsFunc(c.Keep, func(name string) bool { return infer.SameName(name, input) })
 }
 
 // candidates returns the inputs that are read from a file's cells, and the ignored dates that the
@@ -125,11 +122,10 @@ func (r *Report) apply(d *infer.Draft) error {
 		return nil
 	}
 	for _, f := range r.Excluded {
-		infer.Exclude(d, f.Column,
-			"target leakage: "+f.Reason+"; to use it as an input, pass --keep")
+		infer.Exclude(d, f.Column, "known only afterwards: "+f.brief)
 	}
 	for _, name := range r.Added {
-		infer.Include(d, name, "open rows have this date, so it is known at prediction time")
+		infer.Include(d, name, "a planned date that open rows have too")
 	}
 	if d.Schema.Features() == 0 {
 		return fmt.Errorf("%w for predicting %s, because these columns are filled in only after the "+

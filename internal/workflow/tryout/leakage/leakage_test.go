@@ -92,6 +92,17 @@ const (
 	category = kg + `, {name: x, kind: category, categories: [a, b]}`
 )
 
+// verdictOf names the list of a report that holds x and nothing else, or is empty if all lists are.
+func verdictOf(r *Report) (text string) {
+	for name, list := range map[string][]Finding{"excluded": r.Excluded, "kept": r.Kept,
+		"suspect": r.Suspects, "explained": r.Explained} {
+		if list != nil {
+			text += name + strings.TrimPrefix(columnsOf(list), "x")
+		}
+	}
+	return text
+}
+
 func from(first int) func(int) bool { return func(i int) bool { return i >= first } }
 func scattered(i int) bool          { return i%10 == 3 }
 
@@ -102,56 +113,56 @@ func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
 		rows    int            // default: 2000
 		isOpen  func(int) bool // default: the newest fifth
 		x       func(order) any
-		late    bool
+		want    string
 	}{
-		"empty": {late: true, columns: category,
+		"empty": {want: "excluded", columns: category,
 			x: func(o order) any { return when(o.open, "", o.oneOf("a", "b")) }},
-		"a missing word": {late: true, columns: number,
+		"a missing word": {want: "excluded", columns: number,
 			x: func(o order) any { return when[any](o.open, o.oneOf("NULL", ""), o.IntN(9)) }},
-		"a rare refund": {late: true, columns: number, x: func(o order) any {
+		"a rare refund": {want: "excluded", columns: number, x: func(o order) any {
 			return when[any](o.open, o.oneOf("0.00", "0"), when(o.chance(.05), 1+o.IntN(99), 0))
 		}},
-		"a value that some labelled rows have": {late: true, columns: category,
+		"a value that some labelled rows have": {want: "excluded", columns: category,
 			x: func(o order) any { return when(o.open, "a", o.oneOf("a", "b")) }},
-		"several statuses": {late: true, columns: category, isOpen: scattered, x: func(o order) any {
+		"several statuses": {want: "suspect", columns: category, isOpen: scattered, x: func(o order) any {
 			return when(o.open || o.chance(.003), o.oneOf("sent", "lost", "billed", "new"), "a")
 		}},
-		"filled in a third of the open rows": {late: true, columns: number, isOpen: scattered,
+		"filled in a third of the open rows": {want: "excluded", columns: number, isOpen: scattered,
 			x: func(o order) any { return when[any](o.open && o.chance(.67), "", o.IntN(9)) }},
-		"the month of delivery": {late: true, columns: number,
+		"the month of delivery": {want: "excluded", columns: number,
 			x: func(o order) any { return when[any](o.open, "", int(o.at().Month())) }},
-		"also empty in the newest labelled rows": {late: true, columns: number,
+		"also empty in the newest labelled rows": {want: "excluded", columns: number,
 			x: func(o order) any { return when[any](o.i >= 1540, "", o.IntN(9)) }},
-		"late and introduced": {late: true, columns: number, isOpen: scattered,
+		"late and introduced": {want: "excluded", columns: number, isOpen: scattered,
 			x: func(o order) any { return when[any](o.open || o.i < 600, "", o.IntN(9)) }},
-		"discontinued": {late: true, columns: number,
+		"discontinued": {want: "excluded", columns: number,
 			x: func(o order) any { return when[any](o.i >= 1400, "", o.IntN(9)) }},
-		"pending in the newest labelled rows": {late: true, columns: category,
+		"pending in the newest labelled rows": {want: "suspect", columns: category,
 			x: func(o order) any { return when(o.i >= 1400, "pending", o.oneOf("a", "b")) }},
-		"twelve open rows": {late: true, columns: number, isOpen: from(1988),
+		"twelve open rows": {want: "excluded", columns: number, isOpen: from(1988),
 			x: func(o order) any { return when[any](o.open, "", o.IntN(9)) }},
 
-		"a new month": {columns: category, isOpen: from(1830),
+		"a new month": {want: "explained", columns: category, isOpen: from(1830),
 			x: func(o order) any { return o.at().Month() }},
-		"months that are partly in order": {columns: category, x: func(o order) any {
+		"a new month, if months vary within a day": {want: "excluded", columns: category, x: func(o order) any {
 			return when(o.open, "dec", when(o.i < 400, "may", o.oneOf("sep", "oct", "nov")))
 		}},
-		"a year that has just begun": {columns: number, rows: 2500, isOpen: from(2170),
+		"a year that has just begun": {want: "explained", columns: number, rows: 2500, isOpen: from(2170),
 			x: func(o order) any { return o.at().Year() }},
-		"one weekday": {columns: category, isOpen: from(1990),
+		"one weekday": {want: "explained", columns: category, isOpen: from(1990),
 			x: func(o order) any { return o.at().Weekday() }},
-		"no promotion": {columns: category,
+		"no promotion": {want: "excluded", columns: category,
 			x: func(o order) any { return when(o.i/200%4 == 3 && !o.open && o.chance(.4), "a", "") }},
-		"a promotion": {columns: number,
+		"a promotion": {want: "explained", columns: number,
 			x: func(o order) any { return when(o.open || o.i/150 == 4, 1, 0) }},
-		"a default that has become common": {columns: number,
+		"a default that has become common": {want: "suspect", columns: number,
 			x: func(o order) any { return when(o.i >= 1400 && o.chance(.66), 0, 1+o.IntN(99)) }},
 		"new carriers": {columns: category, x: func(o order) any {
 			return when(o.i < 1400, o.oneOf("a", "b"), o.oneOf("c", "d", "e"))
 		}},
-		"a year that began in the labelled rows": {columns: number, rows: 3000, isOpen: from(2500),
+		"a year that began in the labelled rows": {want: "explained", columns: number, rows: 3000, isOpen: from(2500),
 			x: func(o order) any { return o.at().Year() }},
-		"a vendor whose orders are often stuck": {columns: category, isOpen: scattered,
+		"a vendor whose orders are often stuck": {want: "suspect", columns: category, isOpen: scattered,
 			x: func(o order) any { return when(o.chance(when(o.open, .64, .05)), "a", o.oneOf("b", "c")) }},
 		"introduced": {columns: number,
 			x: func(o order) any { return when[any](o.i < 1400, "", o.IntN(9)) }},
@@ -159,6 +170,12 @@ func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
 			x: func(o order) any { return when(!o.open && o.chance(.05), 1, 0) }},
 		"drift": {columns: category,
 			x: func(o order) any { return when(o.chance(when(o.open, .8, .5)), "a", "b") }},
+		"a holiday's name": {want: "explained", columns: category, isOpen: from(1950),
+			x: func(o order) any { return when(!o.open && o.i/10%4 == 0, "a", "") }},
+		"one day without a sale": {want: "suspect", columns: number, isOpen: from(1990),
+			x: func(o order) any { return when(o.i/10%4 == 3, 0, o.IntN(99)) }},
+		"a method that has taken over": {want: "suspect", columns: category,
+			x: func(o order) any { return when(o.chance(float64(o.i)/1500), "a", "b") }},
 		"new ids": {columns: category, isOpen: from(1990), x: func(o order) any { return o.i }},
 		"mostly empty anyway": {columns: number,
 			x: func(o order) any { return when[any](o.chance(.97), "", o.IntN(9)) }},
@@ -169,9 +186,9 @@ func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
 		for seed := range uint64(5) {
 			d, file := draft(t, c.columns), write(t, export(seed, cmp.Or(c.rows, 2000), c.isOpen, c.x))
 			r := review(t, d, Config{Files: []File{file}})
-			want := when(c.late, []string{"x"}, nil)
-			if !r.Checked || !slices.Equal(d.Schema.Ignore, want) || len(r.Excluded) != len(want) {
-				t.Errorf("%s, seed %d: %+v", name, seed, r)
+			want := when(c.want == "excluded", []string{"x"}, nil)
+			if !r.Checked || !slices.Equal(d.Schema.Ignore, want) || verdictOf(r) != c.want {
+				t.Errorf("%s, seed %d: %q, want %q", name, seed, verdictOf(r), c.want)
 			}
 		}
 	}
@@ -241,8 +258,8 @@ func TestAColumnThatFollowsTheShop(t *testing.T) {
 	}
 	unknown := shops(0, 0, 0)
 	unknown.Open = []File{write(t, export(4, 100, from(0), never))}
-	for _, c := range []Config{shops(100, 0, 0), unknown} {
-		if r := review(t, draft(t, number), c); columnsOf(r.Explained) != "x" {
+	for want, c := range map[string]Config{"": shops(100, 0, 0), "suspect": unknown} {
+		if r := review(t, draft(t, number), c); verdictOf(r) != want {
 			t.Errorf("open rows of that shop: %+v", r)
 		}
 	}
@@ -262,11 +279,11 @@ func TestSuggestedDates(t *testing.T) {
 		"approved": {func(o order) any { return when(o.open && o.chance(.08), "", due(o)) }, false},
 		"epoch":    {func(o order) any { return when(o.open, "1970-01-01", due(o)) }, false},
 
-		"a longer promise":  {func(o order) any { return o.after(when(o.open, 28, 23), 9) }, true},
-		"a shorter promise": {func(o order) any { return o.after(when(o.open, 14, 23), 8) }, true},
+		"a longer promise":  {func(o order) any { return o.after(when(o.open, 28, 23), 9) }, false},
+		"a shorter promise": {func(o order) any { return o.after(when(o.open, 14, 23), 8) }, false},
 		"few express orders are open": {func(o order) any {
 			return o.after(when(o.chance(when(o.open, .05, .3)), 2, 6), 0)
-		}, true},
+		}, false},
 		"the last event":         {func(o order) any { return o.after(when(o.open, 0, 7), .5) }, false},
 		"a later event":          {func(o order) any { return o.after(when(o.open, 3, 10), 3) }, false},
 		"an overwritten promise": {func(o order) any { return o.after(when(o.open, 23, 10), 5) }, false},
@@ -279,25 +296,89 @@ func TestSuggestedDates(t *testing.T) {
 		d.Ignored = []infer.Ignored{{Name: "x", As: &schemas.Column{Name: "x", Since: "at", Max: 9}}}
 		r := review(t, d, Config{Files: []File{write(t, export(1, 2000, scattered, c.x))}})
 		isInput := schemas.ColumnIndex(d.Schema, "x") >= 0
-		if isInput != c.input || isInput != (r.Added != nil) || isInput != (r.Excluded == nil) ||
-			isInput != (len(d.Ignored) == 0) || !isInput && d.Ignored[0].As != nil {
+		excluded := name == "shipped" // the others stay suggested
+		if isInput != c.input || isInput != (r.Added != nil) ||
+			verdictOf(r) != when(excluded, "excluded", "") || isInput != (len(d.Ignored) == 0) ||
+			!isInput && excluded != (d.Ignored[0].As == nil) {
 			t.Errorf("%s: %+v, %+v", name, r, d.Ignored)
 		}
 	}
 }
 
-// The open rows look like closed rows, so only the name can tell.
-func TestDatesThatAreNamedAfterChangesStayIgnored(t *testing.T) {
+// The open rows were made from closed ones, so the date may be a promise or the last update.
+func TestADateThatMayRecordAnEventStaysSuggested(t *testing.T) {
 	text := export(1, 500, from(400), func(o order) any { return o.after(5, 1) })
-	for name, input := range map[string]bool{"updated_at": false, "LastEvent": false,
-		"Date Modified": false, "closed-on": false, "修改时间": false, "最后操作时间": false,
-		"latest-ship-date": true, "最晚发货时间": true} {
+	d := draft(t, kg)
+	d.Schema.Ignore = []string{"x"}
+	d.Ignored = []infer.Ignored{{Name: "x", As: &schemas.Column{Name: "x", Since: "at", Max: 9}}}
+	r := review(t, d, Config{Files: []File{write(t, text)}})
+	if r.Added != nil || verdictOf(r) != "" || d.Ignored[0].As == nil {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestKeepConfirmsASuspect(t *testing.T) {
+	x := func(o order) any { return when(o.chance(when(o.open, .9, .2)), "a", "b") }
+	c := Config{Files: []File{write(t, export(1, 500, from(400), x))}}
+	warnings := fmt.Sprint(review(t, draft(t, category), c).Warnings())
+	if !strings.Contains(warnings, `--ignore "x", and otherwise --keep "x"`) {
+		t.Error(warnings)
+	}
+	c.Keep = []string{"X"}
+	if r := review(t, draft(t, category), c); r.Warnings() != nil || verdictOf(r) != "suspect" {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestPendingRowsAreOpenAndTheSchemaQuotesNoCell(t *testing.T) {
+	x := func(o order) any { return when(o.open, "secret", o.oneOf("a", "b")) }
+	text := strings.ReplaceAll(export(1, 500, from(400), x), ",,", ",waiting,")
+	d := draft(t, category)
+	d.Schema.LabelColumn().Pending = []string{"waiting"}
+	review(t, d, Config{Files: []File{write(t, text)}})
+	const want = "known only afterwards: constant in all 100 open rows"
+	if len(d.Ignored) != 1 || d.Ignored[0].Why != want {
+		t.Errorf("%+v", d.Ignored)
+	}
+}
+
+func TestOneRowPerDayOrNoTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		x    func(i int, open bool) any
+		want string
+	}{
+		"empty":     {func(i int, open bool) any { return when[any](open, "", i%9) }, "excluded"},
+		"visitors":  {func(i int, open bool) any { return when(open, 0, 200+i%9) }, "excluded"},
+		"promotion": {func(i int, open bool) any { return when(open, 0, i%3) }, "suspect"},
+		"month":     {func(i int, _ bool) any { return i / 30 }, "explained"},
+	} {
+		text := "at,y,kg,x\n"
+		for i := range 320 {
+			text += fmt.Sprintf("%s,%v,%d,%v\n", order{i: 10 * i}.at().Format(time.DateOnly),
+				when[any](i >= 300, "", i%2), i%7, c.x(i, i >= 300))
+		}
+		for dropped := range 2 {
+			d := draft(t, number)
+			d.Schema.Columns = d.Schema.Columns[dropped:]
+			if r := review(t, d, Config{Files: []File{write(t, text)}}); verdictOf(r) != c.want {
+				t.Errorf("%s, %d: %+v", name, dropped, r)
+			}
+		}
+	}
+}
+
+func TestOpenRowsGetTheDateOrderOfLabelledRows(t *testing.T) {
+	labelled := write(t, "at,y,kg\n"+strings.Repeat("20-08-17,yes,1\n", 20))
+	labelled.How.Dates = schemas.DatesDayFirst
+	for _, date := range []string{"13-09-17", "03-09-17", "09/13/2017"} {
 		d := draft(t, kg)
-		d.Schema.Ignore = []string{name}
-		d.Ignored = []infer.Ignored{{Name: name, As: &schemas.Column{Name: name, Since: "at", Max: 9}}}
-		r := review(t, d, Config{Files: []File{write(t, strings.Replace(text, ",x", ","+name, 1))}})
-		if input != (r.Added != nil) || input != (r.Excluded == nil) {
-			t.Errorf("%s: %+v", name, r)
+		open := write(t, "at,kg\n"+date+",1\n")
+		rows, err := readTable(d.Schema, nil, Config{Files: []File{labelled}, Open: []File{open}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if at := schemas.StoredTime(rows.open[0].time); at.Format("2006-01") != "2017-09" {
+			t.Errorf("%s: %v", date, at)
 		}
 	}
 }
@@ -319,10 +400,10 @@ func TestADateThatIsAnInputAlready(t *testing.T) {
 			Config{Files: []File{write(t, export(1, 500, from(400), x))}, Fixed: true})
 	}
 	r := check(func(o order) any { return o.after(when(o.open, 0, 7), .5) })
-	if columnsOf(r.Kept) != "x" {
+	if verdictOf(r) != "suspect" {
 		t.Errorf("the last event: %+v", r)
 	}
-	if r := check(func(order) any { return "2025-05-01" }); r.Kept != nil {
+	if r := check(func(order) any { return "2025-05-01" }); verdictOf(r) != "" {
 		t.Errorf("a launch date: %+v", r)
 	}
 }

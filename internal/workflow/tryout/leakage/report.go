@@ -18,20 +18,33 @@ type Report struct {
 	// Excluded lists the late columns that are not inputs. Kept lists those that the user kept.
 	Excluded []Finding `json:"excluded,omitempty"`
 	Kept     []Finding `json:"kept,omitempty"`
+	// Suspects lists the inputs that differ markedly in open rows, but may only have drifted.
+	Suspects []Finding `json:"suspects,omitempty"`
 	// Explained lists the inputs that differ in open rows, but follow the calendar or the shop.
 	Explained []Finding `json:"explained,omitempty"`
 	Added     []string  `json:"added,omitempty"`      // dates that became inputs
 	LacksTime string    `json:"lacks_time,omitempty"` // the time column, if open rows lack it
 
-	group string // the group column, if any
-	fixed bool   // see Config.Fixed
+	group  string // the group column, if any
+	config Config
 }
 
 // Finding says how a column differs between open and labelled rows.
 type Finding struct {
 	Column string `json:"column"`
 	Reason string `json:"reason"`
+
+	verdict verdict
+	brief   string // a late column's reason for the schema file, which must not quote cells
 }
+
+type verdict int
+
+const (
+	explained verdict = iota + 1
+	suspect
+	late
+)
 
 // fewOpenRows is the number of open rows below which the check often misses a late column that is
 // rarely filled, such as a refund.
@@ -60,9 +73,12 @@ func (r *Report) Summary() string {
 	if r.Kept != nil {
 		text += "; known only afterwards but kept, so the metrics may be too good: " + columnsOf(r.Kept)
 	}
+	if r.Suspects != nil {
+		text += "; different in open rows: " + columnsOf(r.Suspects)
+	}
 	if r.LacksTime != "" {
 		text += "; they lack the time column " + r.LacksTime
-	} else if r.Excluded == nil && r.Kept == nil {
+	} else if r.Excluded == nil && r.Kept == nil && r.Suspects == nil {
 		text += " and found no input that is known only afterwards"
 	}
 	if r.Unfinished > 0 {
@@ -87,29 +103,21 @@ func (r *Report) Warnings() (all []string) {
 			"export, or pass a --label-delay that covers them, such as 30d", r.Unfinished))
 	}
 	fix := "remove --keep"
-	if r.fixed {
+	if r.config.Fixed {
 		fix = "move the column to the schema's ignore list"
 	}
 	for _, f := range r.Kept {
 		all = append(all, fmt.Sprintf("column %s seems to be known only afterwards: %s; unless "+
 			"predictions will have it, %s", f.Column, f.Reason, fix))
 	}
-	return all
-}
-
-// Notes explains each decision about a column, and how to override it.
-func (r *Report) Notes() (all []string) {
-	for _, f := range r.Excluded {
-		all = append(all, fmt.Sprintf("excluded column %s, which is known only afterwards: %s; to use "+
-			"it anyway, pass --keep %q", f.Column, f.Reason, f.Column))
-	}
-	for _, f := range r.Explained {
-		all = append(all, fmt.Sprintf("column %s stays an input, because it follows the calendar or "+
-			"the shop, although %s; if it is known only afterwards, ignore it", f.Column, f.Reason))
-	}
-	for _, name := range r.Added {
-		all = append(all, fmt.Sprintf("the time until %s is an input, because open rows have this "+
-			"date; if it is known only afterwards, pass --ignore %[1]q", name))
+	for _, f := range r.Suspects {
+		if !r.config.Fixed {
+			fix = fmt.Sprintf("pass --ignore %q, and otherwise --keep %[1]q", f.Column)
+		}
+		if !r.config.keeps(f.Column) {
+			all = append(all, fmt.Sprintf("column %s may be known only afterwards: %s; if it can "+
+				"change after the prediction, %s", f.Column, f.Reason, fix))
+		}
 	}
 	return all
 }

@@ -61,12 +61,11 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 			}
 		}
 	}
-	stdout, stderr := try(&Command{Open: []string{"open.csv"}})
-	want(stderr, "excluded column parcel", `it is "0" in 100 % of the open rows`)
+	stdout, _ := try(&Command{Open: []string{"open.csv"}})
 	want(stdout, "only afterwards: parcel, fee", "most important inputs: kg ",
 		"the probability that rating is angry.")
 	want(file("report.html"), "only afterwards: parcel, fee")
-	want(file("schema.yaml"), "- parcel  # target leakage: it is empty in 100 %")
+	want(file("schema.yaml"), "- parcel  # known only afterwards: absent from the open rows")
 	want(file("job.yaml"), `backtest: {metric: "auc", value: `, `rows: 40, from: "2025-05-20", inputs`)
 	// The backtest outlives a wider range, but not the loss of an input.
 	schema := file("schema.yaml")
@@ -88,7 +87,7 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 
 	c := &Command{Open: []string{"open.csv"}}
 	c.Keep, c.Output = []string{"fee"}, "json"
-	stdout, stderr = try(c)
+	stdout, stderr := try(c)
 	want(stderr, "warning: column fee seems to be known only afterwards")
 	want(stdout, `"excluded":[{"column":"parcel"`, `"kept":[{"column":"fee"`, `"positive":["angry"]`)
 

@@ -38,9 +38,9 @@ func TestAnExportThatIncludesItsOpenOrders(t *testing.T) {
 		}
 		r := review(t, draft(t, category), Config{Files: orders(t, 0, 2000, status),
 			Open: orders(t, c.firstOpen, c.firstOpen+300, status)})
-		if columnsOf(r.Excluded) != "x" || r.Unfinished < 295 || r.Unfinished > 305 ||
-			!strings.Contains(r.Excluded[0].Reason, `"Pending"`) ||
-			!strings.Contains(fmt.Sprint(r.Warnings()), "--label-delay") {
+		copies := 2000 - c.firstOpen
+		if verdictOf(r) != "excluded" || r.Unfinished != copies ||
+			strings.Contains(fmt.Sprint(r.Warnings()), "--label-delay") != (copies > 0) {
 			t.Errorf("%s: %+v", name, r)
 		}
 	}
@@ -61,12 +61,12 @@ func TestLabelledRowsAreNoOpenRows(t *testing.T) {
 func TestAColumnThatTheOutcomeErases(t *testing.T) {
 	for name, c := range map[string]struct {
 		isBlank func(o order, cancelled bool) bool
-		late    bool
+		suspect bool
 	}{
 		"cancelled":          {func(o order, y bool) bool { return y && o.i < 800 && o.chance(.5) }, true},
 		"in open rows too":   {func(o order, y bool) bool { return y && o.chance(.5) }, false},
 		"whatever the label": {func(o order, _ bool) bool { return o.i < 800 && o.chance(.07) }, false},
-		"only early":         {func(o order, y bool) bool { return y && o.i < 400 }, false},
+		"only early":         {func(o order, y bool) bool { return y && o.i < 400 }, true},
 	} {
 		for _, blank := range []string{"", "0.00"} {
 			amount := func(o order) (bool, any) {
@@ -75,10 +75,42 @@ func TestAColumnThatTheOutcomeErases(t *testing.T) {
 			}
 			r := review(t, draft(t, number),
 				Config{Files: orders(t, 0, 800, amount), Open: orders(t, 800, 1000, amount)})
-			if c.late != (r.Excluded != nil) ||
-				c.late && !strings.Contains(r.Excluded[0].Reason, "in 0 of 200 open rows, but in ") {
+			if verdictOf(r) != when(c.suspect, "suspect", "") ||
+				c.suspect && !strings.Contains(r.Suspects[0].Reason, "in 0 of 200 open rows, but in ") {
 				t.Errorf("%s, %q: %+v", name, blank, r)
 			}
+		}
+	}
+}
+
+func TestChangesUnderTheSameKey(t *testing.T) {
+	// The open file lists each order's two lines in reverse. x is a promotion.
+	file := func(open bool, seed uint64, removed func(o order, y bool) bool) []File {
+		text := "id,at,y,kg,x\n"
+		for i := range when(open, 200, 600) {
+			o := order{Rand: rand.New(rand.NewPCG(uint64(i), seed)), i: i}
+			y, weight, x := o.chance(.15), o.IntN(40), o.oneOf("", "a", "b")
+			for line := range 2 {
+				text += fmt.Sprintf("%d,%s,%v,%d,%s\n", i, o.at().Format(time.DateTime),
+					when[any](open, "", y), weight+when(open, 1-line, line), when(removed(o, y), "", x))
+			}
+		}
+		return []File{write(t, text)}
+	}
+	never := func(order, bool) bool { return false }
+	for name, c := range map[string]struct {
+		seed    uint64
+		removed func(order, bool) bool
+		want    string
+	}{
+		"removed by a cancellation":   {1, func(_ order, y bool) bool { return y }, "excluded"},
+		"corrected":                   {1, func(o order, _ bool) bool { return o.chance(.03) }, ""},
+		"other orders with these ids": {2, never, ""},
+	} {
+		r := review(t, draft(t, `{name: id, group: true}, `+category),
+			Config{Files: file(false, c.seed, c.removed), Open: file(true, 1, never)})
+		if verdictOf(r) != c.want || !r.Checked || r.Unfinished > 0 {
+			t.Errorf("%s: %+v", name, r)
 		}
 	}
 }
@@ -87,7 +119,7 @@ func TestARarelyFilledColumnIsReportedInRows(t *testing.T) {
 	note := func(o order) (bool, any) { return o.chance(.5), when(o.i < 900 && o.i%20 == 0, "7", "") }
 	r := review(t, draft(t, number),
 		Config{Files: orders(t, 0, 900, note), Open: orders(t, 900, 1200, note)})
-	const want = "it is filled in 0 of 300 open rows, but in 45 of 900 labelled rows"
+	const want = "it is empty in 300 of 300 open rows, but in 855 of 900 labelled rows"
 	if len(r.Excluded) != 1 || r.Excluded[0].Reason != want {
 		t.Errorf("%+v", r)
 	}
