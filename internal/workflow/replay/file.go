@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -168,6 +169,13 @@ func (f *File) read() (rows []timedRow, dates bool, err error) {
 	if len(rows) == 0 {
 		return nil, false, usererr.WithHint(fmt.Errorf("%s: column %s has no values", s.Name, s.Time),
 			"choose another column with --time")
+	}
+	// Times of day are read as times on 1 January 1970.
+	hasDate := func(r timedRow) bool { return math.Abs(r.time) >= 2*Day.Seconds() }
+	if times.texts && s.Every == "" && !slices.ContainsFunc(rows, hasDate) {
+		return nil, false, usererr.WithHint(fmt.Errorf("%s: column %s has times of day without dates, "+
+			"which do not order the rows", s.Name, s.Time),
+			"choose a date column with --time; if all rows are from one day, pass --every 1h")
 	}
 	return rows, times.dates, nil
 }

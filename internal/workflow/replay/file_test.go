@@ -81,6 +81,17 @@ func TestAFileIsDividedIntoPeriods(t *testing.T) {
 	}
 }
 
+func TestTimesOfDayOrderRowsOnlyOnRequest(t *testing.T) {
+	schema, _ := readJob(t, datedSchema, "")
+	for every, want := range map[string]string{"": "column at has times of day", "1h": "<nil>"} {
+		rows := strings.NewReader("at,x,y\n09:10,1,yes\n15:30,2,no\n")
+		_, err := Read(Source{File: rows, Schema: schema, Every: every})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("every %q: %v, want %s", every, err, want)
+		}
+	}
+}
+
 func TestCountersAreNotReportedAsDates(t *testing.T) {
 	schema, _ := readJob(t, datedSchema, "")
 	const rows = "at,x,y,shop,year\n1,1,no,a,1\n2,2,yes,a,1\n300,3,no,a,1\n"
