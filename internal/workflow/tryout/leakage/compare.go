@@ -98,7 +98,8 @@ func (x *comparison) outcomeValue(c *column) Finding {
 		if open.hits == 0 && labelled.rate() >= most && x.revealsLabel(c) { // a final status
 			f.verdict = late
 		}
-		if tie.Where != "" && open.rate() <= (labelled.rate()+tie.Elsewhere)/2 ||
+		isTied := tie.Where != "" && isMarked(tie.Share, tie.Elsewhere)
+		if isTied && open.rate() <= (labelled.rate()+tie.Elsewhere)/2 ||
 			value != empty && labelled.rate() >= most && x.farAbove(labelled, open) {
 			return f
 		}
@@ -174,6 +175,6 @@ func (t *table) above(a, b share) bool {
 	return a.rate() > b.rate() && g/2 >= math.Log(float64(len(t.inputs))/falseAlarms)
 }
 
-func (t *table) farAbove(a, b share) bool {
-	return t.above(a, b) && a.hits*(b.rows-b.hits) >= minOddsRatio*b.hits*(a.rows-a.hits)
-}
+func (t *table) farAbove(a, b share) bool { return t.above(a, b) && isMarked(a.rate(), b.rate()) }
+
+func isMarked(high, low float64) bool { return high*(1-low) >= minOddsRatio*low*(1-high) }

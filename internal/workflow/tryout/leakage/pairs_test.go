@@ -115,6 +115,18 @@ func TestChangesUnderTheSameKey(t *testing.T) {
 	}
 }
 
+func TestACommonValueThatTheOutcomeAlsoWrites(t *testing.T) {
+	promotion := func(o order) (bool, any) {
+		cancelled := o.i < 2000 && o.chance(.15)
+		return cancelled, when(cancelled, "", o.oneOf("", "a", "b"))
+	}
+	r := review(t, draft(t, category),
+		Config{Files: orders(t, 0, 2000, promotion), Open: orders(t, 2000, 3000, promotion)})
+	if verdictOf(r) != "suspect" {
+		t.Errorf("%+v", r)
+	}
+}
+
 func TestARarelyFilledColumnIsReportedInRows(t *testing.T) {
 	note := func(o order) (bool, any) { return o.chance(.5), when(o.i < 900 && o.i%20 == 0, "7", "") }
 	r := review(t, draft(t, number),

@@ -25,7 +25,8 @@ type export struct {
 	file string
 	by   string // the open rows have this column's highest values; if empty, they are the last rows
 	// sorted is true if the labelled rows are sorted by that column too, and not in the file's order.
-	sorted bool
+	sorted   bool
+	suspects string // inputs that drift markedly, in a file without a time column
 }
 
 // rank converts a cell to a text that sorts chronologically.
@@ -100,14 +101,15 @@ func TestPublicTablesKeepTheirValidInputs(t *testing.T) {
 	const shoppers = "online-shoppers/online_shoppers_intention.csv"
 	const sales, loans = "fresh-retail/sales.csv.gz", "sba-loans/loans.csv.gz"
 	for label, exports := range map[string][]export{
-		"sales":    {{file: sales}, {file: sales, by: "date"}},
-		"seconds":  {{file: "green-taxi/trips.csv.gz"}},
-		"item":     {{file: "online-retail/purchases.csv.gz"}},
-		"Revenue":  {{file: shoppers}, {file: shoppers, by: "Month"}},
+		"sales":   {{file: sales}, {file: sales, by: "date"}},
+		"seconds": {{file: "green-taxi/trips.csv.gz"}},
+		"item":    {{file: "online-retail/purchases.csv.gz"}},
+		"Revenue": {{file: shoppers, suspects: "SpecialDay"},
+			{file: shoppers, by: "Month", suspects: "SpecialDay Month"}},
 		"returned": {{file: "retail-returns/orders.csv.gz", by: "at", sorted: true}},
 		"category": {{file: "banking77/train.csv"}},
-		"default": {{file: loans}, {file: loans, by: "approval_fy"},
-			{file: loans, by: "approval_fy", sorted: true}},
+		"default": {{file: loans}, {file: loans, by: "approval_fy", suspects: "franchise_code"},
+			{file: loans, by: "approval_fy", suspects: "franchise_code", sorted: true}},
 	} {
 		for _, e := range exports {
 			t.Run(filepath.Dir(e.file)+"/"+e.by, func(t *testing.T) {
@@ -115,7 +117,14 @@ func TestPublicTablesKeepTheirValidInputs(t *testing.T) {
 				if r == nil && label == "item" { // a purchase history has no inputs to check
 					return
 				}
-				if r == nil || !r.Checked || r.Excluded != nil || r.Warnings() != nil {
+				if r == nil || !r.Checked || r.Excluded != nil {
+					t.Fatalf("%+v", r)
+				}
+				var suspects []string
+				for _, f := range r.Suspects {
+					suspects = append(suspects, f.Column)
+				}
+				if strings.Join(suspects, " ") != e.suspects || len(r.Warnings()) != len(suspects) {
 					t.Errorf("%+v", r)
 				}
 			})
@@ -133,7 +142,7 @@ func TestDataCoLosesOnlyItsLateColumns(t *testing.T) {
 	elapsed.Since, fraud.Positive = ordered, "SUSPECTED_FRAUD"
 	for _, c := range []*Command{days, elapsed, fraud} {
 		t.Run(c.Label, func(t *testing.T) {
-			s, r := export{"dataco/orders.csv.gz", ordered, true}.check(t, c, late...)
+			s, r := export{file: "dataco/orders.csv.gz", by: ordered, sorted: true}.check(t, c, late...)
 			var inputs []string
 			for _, column := range s.Columns {
 				if column.Feature() && column.Name != s.Label {
