@@ -26,7 +26,7 @@ type labelRange struct {
 	text      string
 }
 
-// Labels holds the labels of some rows. It tests whether changes go with them, which needs no model.
+// Labels holds the labels of some rows. It tests whether changes go with them, without a model.
 type Labels struct {
 	values []float64
 	ranges []labelRange

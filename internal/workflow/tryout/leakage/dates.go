@@ -7,7 +7,7 @@ import (
 )
 
 // movedDate finds a date whose distance from the row's time differs between open and labelled rows,
-// as that of the last update does. An earlier date counts as 0, because it cannot record an outcome.
+// as that of the last update does. An earlier date counts as 0: it cannot record an outcome.
 func (x *comparison) movedDate(c *column) Finding {
 	const minShift = .1 // fraction of the rows
 	if c.Since == "" {

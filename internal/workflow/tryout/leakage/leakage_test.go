@@ -144,9 +144,10 @@ func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
 
 		"a new month": {want: "explained", columns: category, isOpen: from(1830),
 			x: func(o order) any { return o.at().Month() }},
-		"a new month, if months vary within a day": {want: "excluded", columns: category, x: func(o order) any {
-			return when(o.open, "dec", when(o.i < 400, "may", o.oneOf("sep", "oct", "nov")))
-		}},
+		"a new month, if months vary within a day": {want: "excluded", columns: category,
+			x: func(o order) any {
+				return when(o.open, "dec", when(o.i < 400, "may", o.oneOf("sep", "oct", "nov")))
+			}},
 		"a year that has just begun": {want: "explained", columns: number, rows: 2500, isOpen: from(2170),
 			x: func(o order) any { return o.at().Year() }},
 		"one weekday": {want: "explained", columns: category, isOpen: from(1990),
@@ -160,8 +161,9 @@ func TestLateColumnsAreExcludedAndOthersStay(t *testing.T) {
 		"new carriers": {columns: category, x: func(o order) any {
 			return when(o.i < 1400, o.oneOf("a", "b"), o.oneOf("c", "d", "e"))
 		}},
-		"a year that began in the labelled rows": {want: "explained", columns: number, rows: 3000, isOpen: from(2500),
-			x: func(o order) any { return o.at().Year() }},
+		"a year that began in the labelled rows": {want: "explained", columns: number, rows: 3000,
+			isOpen: from(2500),
+			x:      func(o order) any { return o.at().Year() }},
 		"a vendor whose orders are often stuck": {want: "suspect", columns: category, isOpen: scattered,
 			x: func(o order) any { return when(o.chance(when(o.open, .64, .05)), "a", o.oneOf("b", "c")) }},
 		"introduced": {columns: number,
