@@ -101,9 +101,8 @@ func startHelpDesk(t *testing.T) *helpDesk {
 		t.Fatalf("%v: %s", err, errs)
 	}
 	setting := fmt.Sprint("unsure: ", result.Unsure.Threshold)
-	out, errs, _ = run(d.dir, env, "", append(args, "--force")...)
-	if !strings.Contains(out, `add "`+setting+`" to job.yaml`) {
-		t.Fatalf("the text does not suggest %s:\n%s%s", setting, out, errs)
+	if !strings.Contains(read(t, filepath.Join(c.dir, "report.html")), setting) {
+		t.Fatalf("the report does not suggest %s", setting)
 	}
 	job := filepath.Join(c.dir, "job.yaml")
 	write(t, job, read(t, job)+setting+"\n")

@@ -23,6 +23,7 @@ const maxTestBaskets = 20_000
 type basketTrial struct {
 	trial // its nodes are those with training baskets
 	*purchaseLog
+	oneShop bool
 	sampled map[*record]bool // the test baskets that are evaluated
 
 	// The outcomes are indexed by node. The first three list the same baskets in the same order.
@@ -33,17 +34,32 @@ type basketTrial struct {
 // runBaskets is Run for a schema with baskets.
 func runBaskets(ctx context.Context, c Config) (*Result, error) {
 	if items := c.Schema.LabelColumn().Max; items > basket.MaxItems {
-		return nil, usererr.WithHint(fmt.Errorf("the item ids go up to %.0f, but the maximum is %d",
-			items, basket.MaxItems), "list the items under categories, and leave out the rarest ones")
+		return nil, usererr.WithHint(fmt.Errorf("column %s has item ids up to %.0f, but the maximum "+
+			"is %d", c.Schema.Label, items, basket.MaxItems),
+			"list the items under categories, and leave out the rarest ones")
 	}
 	p, err := c.readPurchases()
 	if err != nil {
 		return nil, err
 	}
-	t := &basketTrial{purchaseLog: p, trial: trial{Config: c, name: model.RecommendBaskets,
-		job: job.Defaults().Complete(job.Basis{Schema: c.Schema})}}
+	if n := len(p.baskets); n < minRows {
+		return nil, fmt.Errorf("comparing models requires at least %d baskets, but the rows form %d",
+			minRows, n)
+	}
+	r, err := p.compare(ctx, c, c.isOneShop())
+	if err != nil || !r.OneShop {
+		return r, err
+	}
+	return r, r.addHypothetical(ctx, c,
+		func(c Config) (*Result, error) { return p.compare(ctx, c, false) })
+}
+
+// compare trains and tests the recommender, on a single node if oneShop is true.
+func (p *purchaseLog) compare(ctx context.Context, c Config, oneShop bool) (*Result, error) {
+	t := &basketTrial{purchaseLog: p, oneShop: oneShop, trial: trial{Config: c,
+		name: model.RecommendBaskets, job: job.Defaults().Complete(job.Basis{Schema: c.Schema})}}
 	r := newResult(c)
-	r.Rows.Immature = p.immature
+	r.Rows.Immature, r.OneShop = p.immature, oneShop
 	if err := t.split(r, maxTestBaskets); err != nil {
 		return nil, err
 	}
@@ -57,7 +73,7 @@ func runBaskets(ctx context.Context, c Config) (*Result, error) {
 // split assigns the baskets to nodes, holds out the newest, and samples up to `limit` of those.
 func (t *basketTrial) split(r *Result, limit int) error {
 	rng := rand.New(rand.NewPCG(t.Seed, 0))
-	shards, err := t.purchaseLog.shards(t.Config, rng)
+	shards, err := t.purchaseLog.shards(t.Config, t.oneShop, rng)
 	if err != nil {
 		return err
 	}
@@ -92,6 +108,13 @@ func (t *basketTrial) run(ctx context.Context) error {
 	n := len(t.nodes)
 	t.served, t.shared = make([][]basket.Outcome, n), make([][]basket.Outcome, n)
 	t.alone, t.validation = make([][]basket.Outcome, n), make([][]basket.Outcome, n)
+	if t.oneShop { // One node's federated model is its local model, and the pooled one.
+		t.runs = 1
+		t.runPooled()
+		t.served[0], t.alone[0] = t.central, t.central
+		t.updateProgress(func() { t.done, t.round = 1, basket.Rounds })
+		return ctx.Err()
+	}
 	logs := make([]*basket.Log, n)
 	for i := range logs {
 		logs[i] = basket.NewLog(t.Schema)

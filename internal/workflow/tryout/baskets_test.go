@@ -48,7 +48,7 @@ func jsonOf(t *testing.T, v any) string {
 
 // A node has about one customer of each taste, so only the federation can relate the items.
 func TestFederationFindsNewItems(t *testing.T) {
-	r := run(t, basketConfig(t, receipts()))
+	r := run(t, basketConfig(t, receipts())).Hypothetical
 	whole, unseen := r.Slices[0], r.Slices[1]
 	if len(r.Models) != 1 || r.Nodes != 10 || r.Rows.Train != 2400 || r.Rows.Test != 600 ||
 		whole.Baskets != 200 || r.Slices[2].Baskets != 0 {
@@ -80,7 +80,8 @@ func TestRowOrderChangesNoBasketMetric(t *testing.T) {
 	for _, nodesBy := range []string{"", "shop"} {
 		a, b := basketConfig(t, receipts()), basketConfig(t, shuffled)
 		a.NodesBy, b.NodesBy = nodesBy, nodesBy
-		if want, got := jsonOf(t, run(t, a)), jsonOf(t, run(t, b)); got != want {
+		want, got := jsonOf(t, run(t, a).ForJSON()), jsonOf(t, run(t, b).ForJSON())
+		if got != want {
 			t.Errorf("nodes by %q: got\n%s\nwant\n%s", nodesBy, got, want)
 		}
 	}
@@ -93,6 +94,7 @@ func TestTestBasketsDoNotAffectTraining(t *testing.T) {
 		returns[i] = strings.TrimSuffix(returns[i], "1") + "-9"
 	}
 	a, b := run(t, basketConfig(t, receipts())), run(t, basketConfig(t, returns))
+	a, b = a.Hypothetical, b.Hypothetical
 	want, got := jsonOf(t, a.BestModel.Validation), jsonOf(t, b.BestModel.Validation)
 	if got != want || got == "{}" || a.Baseline.Primary() == b.Baseline.Primary() {
 		t.Errorf("got %s, want %s; the baselines are %v and %v", got, want, a.Baseline, b.Baseline)
@@ -130,12 +132,8 @@ func TestLabelDelayLeavesOutNewestBaskets(t *testing.T) {
 }
 
 func TestUnusablePurchaseLogs(t *testing.T) {
-	var oneCustomer []string
-	for i := range 40 {
-		oneCustomer = append(oneCustomer, fmt.Sprintf("s,,c,%d,1,1", i))
-	}
 	for want, rows := range map[string][]string{"the rows form 20": receipts()[:60],
-		"too few distinct times": receipts()[:600], "one customer": oneCustomer} {
+		"too few distinct times": receipts()[:600]} {
 		if _, err := Run(t.Context(), basketConfig(t, rows)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}

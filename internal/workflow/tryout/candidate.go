@@ -17,13 +17,16 @@ type candidate struct {
 	yaml string          // the non-default settings, as lines of a job file
 }
 
+const maxTreeClasses = 256 // trees refuse a label with more classes
+
 // candidates returns the models that suit a data set, starting with the default model.
 func candidates(d *dataset.Dataset) []candidate {
 	if d.LabelKind() == schemas.ID {
 		return recommenders(d)
 	}
 	all := []candidate{{name: "network", job: job.Defaults()}}
-	if d.Schema.Image == nil && slices.ContainsFunc(d.Schema.FeatureColumns(), treesCanSplit) {
+	if d.Schema.Image == nil && len(d.Schema.LabelColumn().Categories) <= maxTreeClasses &&
+		slices.ContainsFunc(d.Schema.FeatureColumns(), treesCanSplit) {
 		trees := candidate{"trees", job.Defaults(), "architecture: {name: trees}\n"}
 		trees.job.Architecture.Name = model.TreesName
 		all = append(all, trees)

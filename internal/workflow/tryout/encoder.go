@@ -3,11 +3,13 @@ package tryout
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/textencoder/hub"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/simulate/dataset"
 )
 
 // hashedName is the name of the comparison model that uses hashed n-grams instead of the schema's
@@ -19,8 +21,13 @@ const hashedName = "hashed n-grams"
 // as hashed n-grams.
 func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 	var rows []schemas.Row
-	for _, part := range [][]schemas.Row{f.data.TrainRows, f.data.ValidationRows, f.data.TestRows} {
-		rows = append(rows, part...)
+	seen := map[*float64]bool{} // the two fleets of one shop share their rows
+	for _, d := range []*dataset.Dataset{f.data, f.deployed().data} {
+		for _, row := range slices.Concat(d.TrainRows, d.ValidationRows, d.TestRows) {
+			if !seen[&row[0]] {
+				seen[&row[0]], rows = true, append(rows, row)
+			}
+		}
 	}
 	// Load the data again with a schema that uses hashed n-grams instead of text encoders. Both
 	// schemas accept exactly the same rows and the seed is the same, so the nodes and splits are

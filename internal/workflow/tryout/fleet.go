@@ -1,7 +1,7 @@
 package tryout
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -32,7 +32,14 @@ type fleet struct {
 	series    *Series // nil if the rows are not time series
 	groups    []Group
 	immature  int // number of labelled rows that are left out because of the label delay
+
+	// If one shop's rows were divided at random, `whole` has the same rows on a single node.
+	whole   *fleet
+	oneShop bool // this fleet is the `whole` of another
 }
+
+// deployed returns the fleet that choir up would start.
+func (f *fleet) deployed() *fleet { return cmp.Or(f.whole, f) }
 
 // node holds the indices of one node's rows in the training, validation and test splits.
 type node struct {
@@ -70,6 +77,9 @@ func loadFleet(c Config) (*fleet, error) {
 	if err := c.checkLabelVaries(records, all); err != nil {
 		return nil, err
 	}
+	if err := c.dropTimesOfDay(records); err != nil {
+		return nil, err
+	}
 	markGroups(c.Schema, records)
 	f := &fleet{series: c.findSeries(records), immature: immature}
 	if c.Schema.History != nil && f.series == nil {
@@ -86,26 +96,24 @@ func loadFleet(c Config) (*fleet, error) {
 	if c.Schema.History != nil {
 		fillHistory(c.Schema, all, shards)
 	}
+	if c.isOneShop() {
+		f.whole = &fleet{series: f.series, immature: immature, oneShop: true}
+		f.whole.splitRows(c.Schema, []shard{{records: records}}, rand.New(rand.NewPCG(c.Seed, 0)))
+		f.whole.forecast(c.Schema, records)
+	}
 	f.splitRows(c.Schema, shards, rng)
-	if len(f.evaluated) == 0 {
-		return nil, errors.New("no node has enough rows for both training and testing")
-	}
-	if f.testSplit.Newest && f.series != nil {
-		f.forecast(c.Schema, records)
-	} else {
-		f.series = nil
-	}
+	f.forecast(c.Schema, records)
 	return f, nil
 }
 
 // shards assigns rows to nodes. With several files, each file becomes a node. The rows of a single
 // file are assigned by the NodesBy column, or at random if there is none.
 func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err error) {
-	if len(c.Files) == 1 && c.NodesBy == "" {
+	if c.isOneShop() {
 		groups := atomicGroups(c.Schema, records)
 		if len(groups) < 2 {
-			return nil, errors.New("all rows belong to one group, so they cannot be split; choose " +
-				"another group column")
+			return nil, fmt.Errorf("all rows belong to one group, so they cannot be split; choose "+
+				"a column other than %s with --group", c.Schema.Columns[schemas.GroupIndex(c.Schema)].Name)
 		}
 		return randomShards(groups, len(records), rng), nil
 	}

@@ -36,8 +36,13 @@ func labelAge(s *schemas.Schema, horizon, step time.Duration) float64 {
 }
 
 // forecast gives the test rows their naive forecasts, each from the labels that are known one
-// horizon before it (rolling origin).
+// horizon before it (rolling origin). Rows count as series only if the newest are tested.
 func (f *fleet) forecast(schema *schemas.Schema, all []*record) {
+	if f.series == nil || !f.testSplit.Newest {
+		f.series = nil
+		return
+	}
+	f.series = new(*f.series) // each fleet records its own forecasts
 	horizon, step := f.series.step, f.series.step
 	if schemas.IsForecast(schema) {
 		horizon, step = schemas.HorizonAndStep(schema.History)

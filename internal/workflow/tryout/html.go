@@ -33,9 +33,12 @@ func (r *Result) WriteHTML(w io.Writer) error {
 			XLabel: "round", Marks: []plot.Mark{{X: float64(m.ReleasedRound), Text: "released"}},
 			Lines: []plot.Line{curve("federated", m.federatedCurve),
 				curve("pooled", m.pooledCurve)}}
+		if r.OneShop {
+			c.Lines = []plot.Line{curve(m.Name, m.federatedCurve)}
+		}
 		charts = append(charts, c)
 	}
-	return page.Write(w, map[string]any{"R": r, "Best": r.BestModel, "Charts": charts,
+	return page.Write(w, map[string]any{"R": r, "Charts": charts,
 		"Gains": r.gainsChart(), "Columns": r.columnsChart(), "Slices": r.slicesChart()})
 }
 
@@ -50,6 +53,9 @@ func (r *Result) gainsChart() plot.Intervals {
 			add("over local", r.Gain)
 			add("over baseline", r.GainOverBaseline)
 		}
+		return c
+	}
+	if r.OneShop {
 		return c
 	}
 	nodes := slices.DeleteFunc(slices.Clone(r.BestModel.Nodes),
@@ -84,7 +90,7 @@ func chartRow(g *Gain, name string) plot.Interval {
 func (r *Result) slicesChart() plot.Intervals {
 	c := plot.Intervals{Title: "gain in " + r.metricTitle() + " over local models and baselines"}
 	for _, s := range r.Slices {
-		if s.Gain != nil {
+		if s.Gain != nil && !r.OneShop {
 			c.Rows = append(c.Rows, chartRow(s.Gain, strings.ReplaceAll(s.Name, "_", " ")))
 		}
 	}

@@ -126,6 +126,27 @@ func (r *Result) ImportanceNote() string {
 	return text
 }
 
+// Caveat names the unconfirmed inputs, most important first. It returns "" if there are none.
+func (r *Result) Caveat() string {
+	if len(r.Unconfirmed) == 0 {
+		return ""
+	}
+	s, loss := r.BestModel.data.Schema, map[string]float64{}
+	for _, c := range r.Importance {
+		if k := schemas.ColumnIndex(s, c.Column); k >= 0 {
+			loss[cmp.Or(s.Columns[k].Of, c.Column)] += c.Loss // a weekday counts for its date
+		}
+	}
+	names := slices.SortedStableFunc(slices.Values(r.Unconfirmed),
+		func(a, b string) int { return cmp.Compare(loss[b], loss[a]) })
+	verb := "are"
+	if len(names) == 1 {
+		verb = "is"
+	}
+	return fmt.Sprintf("This holds only if %s %s known at prediction time; settle that with "+
+		"--interactive, --keep or --ignore.", firstFew(names), verb)
+}
+
 func (m *Model) measuresImportance() bool {
 	return m.data.Schema.Image == nil && m.data.LabelKind() != schemas.ID
 }

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
+	"choir.example/model/task"
 )
 
 // checkLabelVaries returns an error if the mature records, which must not be empty, all have the
@@ -25,7 +26,36 @@ func (c Config) checkLabelVaries(mature, all []*record) error {
 			c.Schema.LabelDelay), "export older rows too, or shorten the label delay")
 	}
 	return usererr.WithHint(fmt.Errorf("%s, so there is nothing to learn", problem),
-		"export rows with other outcomes too, or check how the schema defines the label")
+		"export rows with other outcomes too, or define the label with --positive and --pending")
+}
+
+func isHistory(c schemas.Column) bool { return c.Kind == schemas.Sequence }
+
+// checkLabelKind refuses a label of ids without a history, which no model can predict.
+func checkLabelKind(s *schemas.Schema) error {
+	if s.LabelColumn().Kind != schemas.ID || slices.ContainsFunc(s.Columns, isHistory) {
+		return nil
+	}
+	return usererr.WithHint(fmt.Errorf("label %s holds ids, or more than %d distinct values, so it "+
+		"cannot be predicted as a class", s.Label, schemas.MaxCategories),
+		fmt.Sprintf("if it is a number, pass --kind %q, and --pending VALUE for each remark; if it "+
+			"names purchased items, pass --baskets", s.Label+"=numeric"))
+}
+
+// explainFailure names the column that kept all models from training, and the flag that fixes it.
+// The models' own errors speak of settings that the user has not seen.
+func explainFailure(s *schemas.Schema, err error) error {
+	others := slices.DeleteFunc(slices.Clone(s.FeatureColumns()), isHistory)
+	if s.LabelColumn().Kind == schemas.ID && len(others) > 0 {
+		if _, err := task.For(s, nil); err != nil {
+			return err // it names the column
+		}
+		return usererr.WithHint(fmt.Errorf("column %s cannot be an input when recommending %s",
+			others[0].Name, s.Label), fmt.Sprintf("pass --ignore %q, or move the column to the "+
+			"schema's ignore list", others[0].Name))
+	}
+	return usererr.WithHint(fmt.Errorf("no model can predict %s: %w", s.Label, err),
+		"correct a column's kind with --kind COLUMN=KIND, or leave it out with --ignore COLUMN")
 }
 
 // describeLabel records what the label's values mean.

@@ -13,7 +13,7 @@ func (t *trial) evaluate(s scorer) *Model {
 		ReleasedRound:  cmp.Or(t.federated.ReleasedRound, t.federated.Rounds),
 		scorer:         s,
 		federatedCurve: t.federated.Validation, pooledCurve: t.pooled.curve, local: t.local}
-	p, pooledPredictor := shared.Predictor(), t.pooled.Predictor()
+	p, pooledPredictor := shared.Predictor(), cmp.Or(t.pooled.Model, shared).Predictor()
 	var local, pooled, validation []scorecard.Scores
 	for i := range t.nodes {
 		n := &t.nodes[i]

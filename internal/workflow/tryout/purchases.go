@@ -3,7 +3,6 @@ package tryout
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -111,12 +110,11 @@ func (p *purchaseLog) countRows(baskets []*record) (rows int) {
 }
 
 // shards assigns baskets to nodes like Config.shards. A random assignment is by customer.
-func (p *purchaseLog) shards(c Config, rng *rand.Rand) ([]shard, error) {
-	if n := len(p.baskets); n < minRows {
-		return nil, fmt.Errorf("comparing models requires at least %d baskets, but the rows form %d",
-			minRows, n)
+func (p *purchaseLog) shards(c Config, whole bool, rng *rand.Rand) ([]shard, error) {
+	if whole {
+		return []shard{{records: p.baskets}}, nil
 	}
-	if len(c.Files) > 1 || c.NodesBy != "" {
+	if !c.isOneShop() {
 		return c.shards(p.baskets, rng)
 	}
 	customers := groupBy(p.baskets, p.customerOf)

@@ -14,13 +14,13 @@ func (r *Result) RareClassNote() string {
 	}
 	if scorecard.IsRare(r.Baseline.Value(scorecard.AveragePrecision)) {
 		own, baseline := pair(scorecard.AveragePrecision)
-		return fmt.Sprintf("The label is rare. Average precision is %s for the federated model and %s "+
-			"for the baseline.", own, baseline)
+		return fmt.Sprintf("The label is rare. Average precision is %s for %s and %s "+
+			"for the baseline.", own, r.subject(), baseline)
 	}
 	if r.Metric != scorecard.CrossEntropy {
 		return ""
 	}
 	own, baseline := pair("accuracy")
 	return fmt.Sprintf("Models are compared by cross entropy, because accuracy hides the label's "+
-		"rare classes. Accuracy is %s for the federated model and %s for the baseline.", own, baseline)
+		"rare classes. Accuracy is %s for %s and %s for the baseline.", own, r.subject(), baseline)
 }

@@ -73,6 +73,25 @@ func (c Config) readRecords() (all []*record, err error) {
 	return all, nil
 }
 
+// dropTimesOfDay removes the times that have no date, because they do not order rows. Only their
+// text tells them from the values of a counter, which do.
+func (c Config) dropTimesOfDay(records []*record) error {
+	const twoDays = 48 * 3600 // allows for time zones
+	_, records = partitionRecords(records, func(r *record) bool { return math.Abs(r.time) < twoDays })
+	if records == nil {
+		return nil
+	}
+	k := slices.IndexFunc(c.Schema.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Time })
+	texts, err := c.readColumn(c.Schema.Columns[k].Name, records)
+	for i, text := range texts {
+		if schemas.ClockOnly(text) {
+			records[i].time = math.NaN()
+		}
+	}
+	return err
+}
+
 func (c Config) noNodeError(line int) error {
 	return fmt.Errorf("%s:%d: column %s, which assigns the row to a node, is empty", c.Files[0].Path,
 		line, c.NodesBy)
@@ -101,14 +120,14 @@ func (c Config) readRows(file File, each func(line int, row schemas.Row) error) 
 // column.
 func (c Config) readColumn(name string, records []*record) ([]string, error) {
 	byLine := make([]map[int]string, len(c.Files))
-	for i, file := range c.Files {
-		var err error
-		if byLine[i], err = c.columnByLine(file, name); err != nil {
-			return nil, err
-		}
-	}
 	texts := make([]string, len(records))
 	for i, r := range records {
+		if byLine[r.file] == nil {
+			var err error
+			if byLine[r.file], err = c.columnByLine(c.Files[r.file], name); err != nil {
+				return nil, err
+			}
+		}
 		texts[i] = byLine[r.file][r.line]
 	}
 	return texts, nil

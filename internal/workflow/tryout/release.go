@@ -108,6 +108,7 @@ func CompareRelease(
 	alone := r.selectLocal()
 	r.Release.Chosen, r.Models = alone.names[0], []*Model{r.BestModel}
 	r.conclude(f, alone, r.BestModel.baselineScores(f))
+	r.explain(f)
 	return r, nil
 }
 

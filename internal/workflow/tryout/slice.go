@@ -46,8 +46,10 @@ func (r *Result) compareBaskets(t *basketTrial) {
 	m := &Model{Name: t.name, Rounds: basket.Rounds, ReleasedRound: basket.Rounds, Job: t.job,
 		Federated: scorecard.CombineBaskets(t.served...), Shared: scorecard.CombineBaskets(t.shared...),
 		Local: scorecard.CombineBaskets(alone), Pooled: scorecard.CombineBaskets(t.central),
-		Validation: scorecard.CombineBaskets(t.validation...), personalised: t.job.Personalises(),
-		candidate: candidate{yaml: basketsYAML}, scorer: scorer{data: &dataset.Dataset{Schema: t.Schema}}}
+		Validation:   scorecard.CombineBaskets(t.validation...),
+		personalised: t.job.Personalises() && !r.OneShop,
+		candidate:    candidate{yaml: basketsYAML},
+		scorer:       scorer{data: &dataset.Dataset{Schema: t.Schema}}}
 	localModel := m.Name
 	if whole.rival != localTraining {
 		localModel = baselineName

@@ -67,8 +67,10 @@ func (r *Result) basketReason() string {
 	for _, s := range r.Slices {
 		text := "there are too few test customers to compare the models"
 		if s.Gain != nil && s.Gain.Low != nil {
-			text = "the federated model is " + against(s.GainOverBaseline, s.Baseline) + ", and " +
-				against(s.GainOverLocal, localTraining)
+			text = r.subject() + " is " + against(s.GainOverBaseline, s.Baseline)
+			if !r.OneShop {
+				text += ", and " + against(s.GainOverLocal, localTraining)
+			}
 		}
 		sentences = append(sentences, fmt.Sprintf("For %s, %s.", s.Title, text))
 	}

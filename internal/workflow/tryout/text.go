@@ -3,6 +3,7 @@ package tryout
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
@@ -23,12 +24,16 @@ func (r *Result) Summary() string {
 	} else if r.Slices != nil && r.Slices[0].Name != scorecard.Receipts {
 		dealt = "assigned at random by customer"
 	}
-	if r.Slices != nil {
-		return fmt.Sprintf("%s: %d rows for training and validation, and %d for testing, %s to %s",
-			r.Label, r.Rows.Train, r.Rows.Test, dealt, format.Count(r.Nodes, "node"))
+	dealt += " to " + format.Count(r.Nodes, "node")
+	if r.OneShop {
+		dealt = "on one node"
 	}
-	return fmt.Sprintf("%s: %d rows for training, %d for validation and %d for testing, %s to %s",
-		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Test, dealt, format.Count(r.Nodes, "node"))
+	if r.Slices != nil {
+		return fmt.Sprintf("%s: %d rows for training and validation, and %d for testing, %s",
+			r.Label, r.Rows.Train, r.Rows.Test, dealt)
+	}
+	return fmt.Sprintf("%s: %d rows for training, %d for validation and %d for testing, %s",
+		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Test, dealt)
 }
 
 // SplitNotes returns sentences that explain how the test rows were chosen.
@@ -45,7 +50,7 @@ func (r *Result) SplitNotes() (all []string) {
 			"train on rows that are newer than some test rows.", t.Column))
 	case t.Column != "":
 		all = append(all, fmt.Sprintf("The test rows were chosen at random, because column %s has too "+
-			"few distinct times to hold out the newest rows.", t.Column))
+			"few distinct dates to hold out the newest rows.", t.Column))
 	}
 	s := r.BestModel.data.Schema
 	if by := r.Split.ValidationBy; by != "" {
@@ -69,12 +74,8 @@ func (r *Result) SplitNotes() (all []string) {
 		all = append(all, fmt.Sprintf("Rows whose label is unknown when the first test row is predicted "+
 			"(%d) count only as history.", r.Split.GapRows))
 	}
-	if r.Split.NoGap {
-		all = append(all, "The period is too short to end the training rows a horizon or label delay "+
-			"before the test rows, so the results may be optimistic.")
-	}
-	if r.History != nil && !r.nodePerFile && r.NodesBy == "" {
-		all = append(all, "History features read the whole file, because choir up serves it as one node.")
+	if r.History != nil && r.Hypothetical != nil {
+		all = append(all, "History features read the whole file, even on the hypothetical nodes.")
 	}
 	if s := r.Series; s != nil {
 		all = append(all, fmt.Sprintf("The rows form time series%s. Each test row is forecast %s ahead. "+
@@ -82,15 +83,19 @@ func (r *Result) SplitNotes() (all []string) {
 			format.Count(s.Window, "row")))
 	}
 	if names := r.Split.SkippedNodes; len(names) > 0 {
-		const maxShown = 5
-		listed := strings.Join(names[:min(len(names), maxShown)], ", ")
-		if len(names) > maxShown {
-			listed += fmt.Sprintf(" and %d more", len(names)-maxShown)
-		}
 		all = append(all, "These nodes were not evaluated, because they have no test rows or no "+
-			"training rows: "+listed+".")
+			"training rows: "+firstFew(names)+".")
 	}
 	return all
+}
+
+// firstFew lists up to five names, and counts the rest.
+func firstFew(names []string) string {
+	const maxShown = 5
+	if len(names) <= maxShown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxShown], ", "), len(names)-maxShown)
 }
 
 func (r *Result) seriesColumns() string {
@@ -114,13 +119,42 @@ func (r *Result) Title() string {
 	if r.Slices != nil && r.Slices[0].Name != scorecard.Receipts {
 		return r.metricTitle() + " of the next basket (higher is better)"
 	}
-	if r.Metric == "auc" && r.Release == nil {
+	if r.Metric == "auc" && r.Release == nil && !r.OneShop {
 		return "AUC on each node's test rows, averaged over nodes (higher is better)"
 	}
 	return r.metricTitle() + " on the test rows (higher is better)"
 }
 
 func (r *Result) metricTitle() string { return r.task.Figures()[0].Title }
+
+// Table returns the main metrics of a result of Run. The first row is the header.
+func (r *Result) Table() (rows [][]any) {
+	add := func(cells ...any) {
+		if r.OneShop {
+			cells = slices.Delete(cells, 2, 4) // local and pooled
+		}
+		rows = append(rows, cells)
+	}
+	served := "federated"
+	if r.OneShop {
+		served = "served"
+	}
+	if r.Slices != nil {
+		add("measured on", served, "local", "pooled", "popularity", "buy-again", "baskets")
+		for _, s := range r.Slices {
+			add(s.Title, s.Federated, s.Local, s.Pooled, s.Popularity, s.BuyAgain, s.Baskets)
+		}
+		return rows
+	}
+	add("model", served, "local", "pooled")
+	for _, m := range append(slices.Clip(r.Models), r.Hashed) {
+		if m != nil {
+			add(m.Name, m.Federated, m.Local, m.Pooled)
+		}
+	}
+	add("baseline", r.Baseline, r.Baseline, r.Baseline)
+	return rows
+}
 
 // SharedNote returns a note with the metrics that the federated models reach without
 // personalisation. It returns "" if no node would serve a personal model.
@@ -138,7 +172,7 @@ func (r *Result) SharedNote() string {
 		return fmt.Sprintf("Without each node's own popularity (personalise: false), the federated model "+
 			"scores %v on %s.", r.BestModel.Shared, r.Slices[0].Title)
 	}
-	return "federated results use each node's personal model; without personalisation: " +
+	return "Results use each node's personal model; without personalisation: " +
 		strings.Join(each, ", ")
 }
 
@@ -154,7 +188,7 @@ func (r *Result) ImprovedNote() string {
 }
 
 // Warnings returns the notes from training, for example that training ended too soon. It adds a
-// warning for each model that could not be trained.
+// warning for each model that could not be trained, and for an optimistic split.
 func (r *Result) Warnings() (all []string) {
 	for _, m := range r.Models {
 		for _, note := range m.Notes {
@@ -163,6 +197,10 @@ func (r *Result) Warnings() (all []string) {
 	}
 	for _, why := range r.Failed {
 		all = append(all, "could not train "+why)
+	}
+	if r.Split.NoGap {
+		all = append(all, "The period is too short to end the training rows a horizon or label delay "+
+			"before the test rows, so the results may be optimistic.")
 	}
 	return all
 }

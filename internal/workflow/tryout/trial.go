@@ -20,7 +20,7 @@ import (
 )
 
 // trial trains one candidate in three ways: federated, locally on each node, and on the pooled
-// rows.
+// rows. One shop needs only the first.
 type trial struct {
 	Config
 	name  string
@@ -56,12 +56,14 @@ func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model,
 	g, ctx := errgroup.WithContext(outer)
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	g.Go(func() error { return t.runFederation(ctx, withNodeColumn(t.data, f.nodes)) })
-	g.Go(func() (err error) {
-		t.pooled, err = t.trainCentral(ctx, t.data)
-		return err
-	})
-	for i := range t.nodes {
-		g.Go(func() error { return t.runLocal(ctx, i) })
+	if !f.oneShop {
+		g.Go(func() (err error) {
+			t.pooled, err = t.trainCentral(ctx, t.data)
+			return err
+		})
+		for i := range t.nodes {
+			g.Go(func() error { return t.runLocal(ctx, i) })
+		}
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
@@ -110,6 +112,9 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 		return nil, err
 	}
 	t := &trial{Config: c, name: one.name, job: d, nodes: f.evaluated}
+	if f.oneShop {
+		t.runs = 1
+	}
 	t.local = make([]*localResult, len(t.nodes))
 	t.data, err = f.data.WithInputsByBatch(view.Inputs())
 	return t, err

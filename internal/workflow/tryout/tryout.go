@@ -8,6 +8,9 @@
 // the models that nodes would serve with their best local models, and reports only statistically
 // significant gains.
 //
+// A single file without a node column is one shop. Its verdict compares a federation of one node,
+// which is what choir up starts, with the baseline. The federation of its parts is hypothetical.
+//
 // A schema with baskets has one model, which package basket trains and evaluates on later baskets.
 //
 // CompareRelease gives the same verdict for the release that one real node serves.
@@ -31,11 +34,10 @@ import (
 
 // Config describes the data to compare models on.
 type Config struct {
-	// Files lists the input files. Each file becomes a node, except that a single file is
-	// partitioned into several nodes.
+	// Files lists the input files. Each file becomes a node, unless NodesBy divides it.
 	Files  []File
 	Schema *schemas.Schema
-	// column that assigns a single file's rows to nodes; if empty, they are assigned at random
+	// column that assigns a single file's rows to nodes; if empty, the file is one shop
 	NodesBy string
 	Seed    uint64
 	// Encode replaces texts by their vectors. It is required if Schema has encoders.
@@ -59,7 +61,7 @@ type Group struct {
 	Values []string
 }
 
-// Result is the outcome of Run. Scripts depend on its JSON encoding.
+// Result is the outcome of Run. Scripts depend on the JSON encoding of ForJSON.
 type Result struct {
 	Label string `json:"label"`
 	// Positive lists the values that make a boolean label true, unless any value does (Filled).
@@ -113,6 +115,15 @@ type Result struct {
 	Unsure *Unsure `json:"unsure,omitempty"`
 	// OpenRows is the comparison with open rows. It precedes Run, so the caller sets it.
 	OpenRows *leakage.Report `json:"open_rows,omitempty"`
+	// Unconfirmed lists the files' columns that are inputs, but that the user has not confirmed to be
+	// known at prediction time. Columns is a table for the report, header first. The caller sets both.
+	Unconfirmed []string   `json:"unconfirmed,omitempty"`
+	Columns     [][]string `json:"-"`
+	// OneShop is true if all rows are on one node. Hypothetical then has the results of dividing them
+	// at random, unless that failed. Served is set only by ForJSON.
+	OneShop      bool    `json:"-"`
+	Hypothetical *Result `json:"-"`
+	Served       *Served `json:"served,omitempty"`
 	// Release is set only by CompareRelease.
 	Release *Release `json:"-"`
 	// Groups is set only if Config.NodesBy is set. It lists all nodes, including those with too few
@@ -186,6 +197,9 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	if c.Schema.Baskets {
 		return runBaskets(ctx, c)
 	}
+	if err := checkLabelKind(c.Schema); err != nil {
+		return nil, err
+	}
 	f, err := loadFleet(c)
 	if err != nil {
 		return nil, err
@@ -196,7 +210,40 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 			return nil, err
 		}
 	}
+	r, err := compareModels(ctx, c, f.deployed(), "")
+	if err != nil {
+		return nil, err
+	}
+	r.explain(f.deployed())
+	r.Unsure = r.BestModel.suggestUnsure(f.deployed().evaluated)
+	if c.Schema.History != nil {
+		if err := r.compareHistory(ctx, c, f.deployed()); err != nil {
+			return nil, err
+		}
+	}
+	if hashed != nil {
+		err = r.compareHashed(ctx, c, hashed.deployed())
+	}
+	if err != nil || !r.OneShop {
+		return r, err
+	}
+	return r, r.addHypothetical(ctx, c, func(c Config) (*Result, error) {
+		h, err := compareModels(ctx, c, f, r.Best)
+		if err == nil && hashed != nil {
+			err = h.compareHashed(ctx, c, hashed)
+		}
+		return h, err
+	})
+}
+
+// compareModels trains all candidates on a fleet. The validation rows select the best one, unless
+// `chosen` names it.
+func compareModels(ctx context.Context, c Config, f *fleet, chosen string) (*Result, error) {
+	if len(f.evaluated) == 0 {
+		return nil, errors.New("no node has enough rows for both training and testing")
+	}
 	r := newResult(c)
+	r.OneShop = f.oneShop
 	r.Nodes, r.Split, r.Series, r.Rows.Immature = len(f.nodes), f.testSplit, f.series, f.immature
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation, r.Groups = len(f.data.ValidationRows), f.groups
@@ -210,25 +257,16 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 			err = fmt.Errorf("%s: %w", one.name, err)
 			failures, r.Failed = append(failures, err), append(r.Failed, err.Error())
 			continue
-		case r.BestModel == nil || m.replaces(r.BestModel):
+		case r.BestModel == nil || m.Name == chosen || r.Best != chosen && m.replaces(r.BestModel):
 			r.BestModel, r.Best, r.task = m, m.Name, m.Task
 		}
 		r.Models = append(r.Models, m)
 		f.addForecast(m.Name, m.Federated)
 	}
 	if r.BestModel == nil {
-		return nil, errors.Join(failures...)
+		return nil, explainFailure(c.Schema, errors.Join(failures...))
 	}
 	r.compare(f)
-	r.Unsure = r.BestModel.suggestUnsure(f.evaluated)
-	if c.Schema.History != nil {
-		if err := r.compareHistory(ctx, c, f); err != nil {
-			return nil, err
-		}
-	}
-	if hashed != nil {
-		return r, r.compareHashed(ctx, c, hashed)
-	}
 	return r, nil
 }
 

@@ -145,8 +145,8 @@ func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
 	}
 	r := run(t, c)
 	job := string(r.BestModel.JobFile("item", "schema.yaml"))
-	if !strings.HasPrefix(r.Verdict(), "Federated training improves on local "+
-		"training") || r.Nodes != defaultNodes ||
+	if !strings.HasPrefix(r.Hypothetical.Verdict(), "Federated training improves on local "+
+		"training") || r.Hypothetical.Nodes != defaultNodes ||
 		!strings.Contains(job, "recommend: "+r.Best) || strings.Contains(job, "repeats") {
 		t.Errorf("%s\n%s", r.Verdict(), job)
 	}

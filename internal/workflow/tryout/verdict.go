@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
@@ -57,8 +58,12 @@ func (r *Result) conclude(f *fleet, alone localModels, trivial []scorecard.Score
 	r.Outcome, r.AgainstBaseline = r.outcome(useful), r.GainOverBaseline.Verdict()
 	r.lacksNodeColumn = r.Release == nil && !hasNodeColumn(f) &&
 		best.gain(nodes, best.servedScores, best.sharedScores).ClearlyAbove()
-	r.Importance = best.importance(nodes, r.Seed)
-	r.Leak = r.detectLeak(nodes)
+}
+
+// explain finds the inputs that the best model relies on.
+func (r *Result) explain(f *fleet) {
+	r.Importance = r.BestModel.importance(f.evaluated, r.Seed)
+	r.Leak = r.detectLeak(f.evaluated)
 }
 
 // hasNodeColumn reports whether some feature column identifies the node: it is constant within each
@@ -100,20 +105,34 @@ func (r *Result) outcome(useful bool) Outcome {
 	return federationBetter
 }
 
-// Verdict states whether federated training improves on local training, with the supporting
-// metrics.
+// Verdict joins the headline, its reason and its caveat.
 func (r *Result) Verdict() string {
+	separator := ": "
 	if r.Slices != nil {
-		return r.Headline() + ".\n" + r.Reason()
+		separator = ".\n"
+	} else if r.Outcome == baselineWins || r.Outcome == tooFewRows {
+		separator = ". "
 	}
-	if r.Outcome == baselineWins || r.Outcome == tooFewRows {
-		return r.Headline() + ". " + r.Reason()
-	}
-	return r.Headline() + ": " + r.Reason()
+	return strings.TrimSpace(r.Headline() + separator + r.Reason() + "\n" + r.Caveat())
 }
 
-// Headline states in one short sentence whether federated training improves on local training.
+// ShortVerdict is Verdict without the sentence about each slice of the baskets.
+func (r *Result) ShortVerdict() string {
+	if r.Slices == nil || r.Outcome == tooFewRows {
+		return r.Verdict()
+	}
+	return strings.TrimSpace(r.Headline() + ".\n" + r.Caveat())
+}
+
+const beatsOnlyPopularity = "The model beats popularity, but is not significantly better than " +
+	"the strongest baseline"
+
+// Headline states in one short sentence whether federated training improves on local training, or
+// for one shop whether the model beats the baseline.
 func (r *Result) Headline() string {
+	if r.OneShop {
+		return r.oneShopHeadline()
+	}
 	switch r.Outcome {
 	case tooFewRows:
 		if r.Metric == "auc" {
@@ -122,7 +141,7 @@ func (r *Result) Headline() string {
 		return "There are too few test rows to compare the models"
 	case baselineWins:
 		if r.Slices != nil && r.AgainstBaseline == scorecard.Better {
-			return "The model beats popularity, but is not significantly better than the strongest baseline"
+			return beatsOnlyPopularity
 		}
 		ahead := func(m *Model) bool { return m.Federated.Advantage(r.Baseline) > 0 }
 		if r.Slices != nil || slices.ContainsFunc(r.Models, ahead) ||
@@ -156,7 +175,7 @@ func (r *Result) Reason() string {
 	}
 	against := func(pattern string, other Metrics, g *Gain) string {
 		own, theirs := format.MetricPair(r.BestModel.Federated.Primary(), other.Primary())
-		together := fmt.Sprintf("%s is %v for the federated model (%s)", r.metricTitle(), own, r.Best)
+		together := fmt.Sprintf("%s is %v for %s (%s)", r.metricTitle(), own, r.subject(), r.Best)
 		rival := fmt.Sprintf(pattern, theirs)
 		return fmt.Sprintf("%s and %s, a gain of %v (95 %% confidence interval %s).", together, rival, g,
 			g.Interval())
@@ -166,6 +185,8 @@ func (r *Result) Reason() string {
 	case r.Outcome == tooFewRows && schemas.GroupIndex(r.BestModel.data.Schema) >= 0:
 		return fmt.Sprintf("The test rows must have at least %d groups, and the AUC needs that many of "+
 			"each class. Try again with more rows.", scorecard.MinGroups)
+	case r.Outcome == tooFewRows && r.Metric == "auc" && r.OneShop:
+		return fmt.Sprintf("The AUC needs at least %d test rows of each class.", scorecard.MinGroups)
 	case r.Outcome == tooFewRows && r.Metric == "auc":
 		return fmt.Sprintf("The AUC needs at least %d test rows of each class, on nodes that have both "+
 			"classes. Try again with more rows.", scorecard.MinGroups)
@@ -179,8 +200,8 @@ func (r *Result) Reason() string {
 			"no history; see docs/how-to/history.md."
 	case r.Outcome == baselineWins:
 		return trivial + " Either the columns carry too little information about the label, or there " +
-			"are too few rows. The comments in the schema list the columns that were ignored."
-	case r.Outcome == inconclusive && r.Gain.ClearlyAbove():
+			"are too few rows."
+	case r.OneShop, r.Outcome == inconclusive && r.Gain.ClearlyAbove():
 		return trivial
 	}
 	rival, more := "%v for the best local models", "More rows or more shops"

@@ -61,8 +61,10 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 			}
 		}
 	}
-	stdout, _ := try(&Command{Open: []string{"open.csv"}})
-	want(stdout, "only afterwards: parcel, fee", "most important inputs: kg ",
+	stdout, stderr := try(&Command{Open: []string{"open.csv"}})
+	want(stderr, "known only afterwards: absent from", "known only afterwards: constant in all")
+	want(stdout, "The model is better than the baseline")
+	want(file("report.html"), "Most important inputs: kg ",
 		"the probability that rating is angry.")
 	want(file("report.html"), "only afterwards: parcel, fee")
 	want(file("schema.yaml"), "- parcel  # known only afterwards: absent from the open rows")
@@ -91,9 +93,9 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 	want(stderr, "warning: column fee seems to be known only afterwards")
 	want(stdout, `"excluded":[{"column":"parcel"`, `"kept":[{"column":"fee"`, `"positive":["angry"]`)
 
-	stdout, stderr = try(&Command{})
+	_, stderr = try(&Command{})
 	want(stderr, "no open rows to check; pass --open FILE")
-	want(stdout, "no open rows to check; pass --open FILE")
+	want(file("report.html"), "no open rows to check; pass --open FILE")
 }
 
 func TestAnExcludedColumnGetsNoSecondWarning(t *testing.T) {

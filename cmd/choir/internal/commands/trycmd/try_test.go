@@ -90,9 +90,17 @@ func TestSeriesArePrinted(t *testing.T) {
 		func(node, i int) string {
 			return fmt.Sprintf("%s,%v,i%d,%d", day(i/6), i%5 == 0, i%6, 100*node+10*(i%6)+i/6)
 		})
-	wantPrinted(t, r, "the newest rows, with at from "+day(40), "series by file and item",
-		"(the moving average forecast of each series)", "No model is better than the baseline.",
-		"the schema has no history", "Forecasts 1d ahead", "seasonal naive")
+	wantPrinted(t, r, "No model is better than the baseline.", "the schema has no history")
+	var page strings.Builder
+	if err := r.WriteHTML(&page); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"the newest rows, with at from " + day(40), "seasonal naive",
+		"series by file and item", "the moving average forecast of each series", "Forecasts 1d ahead"} {
+		if !strings.Contains(page.String(), want) {
+			t.Errorf("no %q in the report", want)
+		}
+	}
 }
 
 // choir up submits the job file, so the file must contain the settings that choir try used.
