@@ -62,7 +62,7 @@ func TestDraftSaysHowToAddConstantColumns(t *testing.T) {
 	}
 	for _, name := range []string{"holiday", "weather"} {
 		if !slices.ContainsFunc(d.Ignored, func(c infer.Ignored) bool {
-			return c.Name == name && strings.Contains(c.Why, "move the column to the columns list")
+			return c.Name == name && strings.Contains(c.Why, "pass --keep")
 		}) {
 			t.Errorf("%s: %+v", name, d.Ignored)
 		}

@@ -21,6 +21,7 @@ import (
 	"strings"
 
 	"choir.example/internal/config/nearest"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
@@ -377,6 +378,11 @@ func (d *Draft) ignore(column Ignored) {
 }
 
 func (d *Draft) take(p *profile) {
+	if p.unlisted && p.column.Hashed {
+		d.Remarks = append(d.Remarks, fmt.Sprintf("column %s is hashed, because its values are rare or "+
+			"look personal; trees can use it only if you declare them public with %s", p.name,
+			dialects.FlagText("public-values", p.name)))
+	}
 	p.column.Remarks = p.hidesRemarks && isMeasured(p.column.Kind)
 	d.Schema.Columns = append(d.Schema.Columns, p.column)
 	if p.note != "" {

@@ -225,7 +225,8 @@ func TestDraftTellsCodesFromMeasures(t *testing.T) {
 					r.IntN(30), math.Exp(3 + 2*r.NormFloat64()), math.Exp(3+2*r.NormFloat64()) - 50,
 					r.Float64() < risk}
 			}), infer.DraftOptions{})
-	for name, codes := range map[string]int{"a": 40, "b": 0, "c": 0, "d": 61, "StoreType": 4,
+	// Only a name marks codes. The columns a and d need --kind.
+	for name, codes := range map[string]int{"a": 0, "b": 0, "c": 0, "d": 0, "StoreType": 4,
 		"hour": 24, "customers": 0} {
 		if c := datatest.Drafted(d, name); len(c.Categories) != codes ||
 			codes == 0 && c.Kind != schemas.Numeric {

@@ -95,9 +95,7 @@ func (p *profile) asListOrHash(rows int, list bool) {
 		return
 	}
 	p.asHashedID(rows)
-	if list && !p.public {
-		p.note = "to list values that look personal, pass --public-values"
-	}
+	p.unlisted = list && !p.public
 }
 
 // keep makes the column an input.

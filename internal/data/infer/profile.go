@@ -86,6 +86,7 @@ type profile struct {
 	namesNodes    bool // whether the column says which node each row belongs to
 	role
 	kind         schemas.Kind // the kind that the caller chose, if any
+	unlisted     bool         // whether the caller wanted a category, but got a hashed id
 	vouched      bool         // whether the caller overrode the guess that the values are people's names
 	hidesRemarks bool         // whether remarks count as missing; see schemas.IsRemark
 	score        float64      // see Summary.Score

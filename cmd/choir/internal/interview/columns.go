@@ -130,7 +130,7 @@ func (v *interview) askChanges(c columntable.Column) (bool, error) {
 	if c.Suspect != "" {
 		fmt.Fprintln(v.Out, format.OneLine(c.Name+": "+c.Suspect+"."))
 	}
-	if c.LaterDate || c.Revealing {
+	if c.LaterDate || c.Revealing || c.Suspect != "" && c.Strength() >= strongScore {
 		q.proposal = []string{yes}
 	}
 	answer, err := v.ask(q)

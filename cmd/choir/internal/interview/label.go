@@ -57,7 +57,7 @@ func (v *interview) askSince(label infer.Summary) ([]Flag, error) {
 		starts = append(v.current.Table.Named(columntable.Time), starts...)
 	}
 	starts = slices.DeleteFunc(starts, func(name string) bool { return name == label.Name })
-	fmt.Fprintf(v.Out, "To predict only whether there is a date, answer %s.\n", filled)
+	fmt.Fprintf(v.Out, "To predict only whether there is a date, answer %q.\n", filled)
 	answer, err := v.ask(question{text: "Predict the time from which column to " + label.Name + "?",
 		options: v.columns(nil), words: []string{filled}, proposal: append(starts, filled)[:1]})
 	if slices.Equal(answer, []string{filled}) {
@@ -66,8 +66,9 @@ func (v *interview) askSince(label infer.Summary) ([]Flag, error) {
 	return flagsFor("since", answer), err
 }
 
-const alternatives = "Answer value to predict the value itself, filled to predict whether there is " +
-	"one,\nor baskets to recommend the values as items.\n"
+const alternatives = `You can answer "value" to predict the value itself, "filled" to predict
+whether there is one, or "baskets" to recommend the values as items.
+`
 
 // askManyValues asks what to predict about numbers, items or many classes.
 func (v *interview) askManyValues(label infer.Summary) ([]Flag, error) {
@@ -112,7 +113,7 @@ func (v *interview) askValues(
 }
 
 func (v *interview) askPositive(values []string, proposed *columntable.Table) ([]Flag, error) {
-	q := question{text: "Or which values mean yes?", options: values, several: true,
+	q := question{text: "Which values mean yes?", options: values, several: true,
 		words: []string{itself, filled, baskets}}
 	for _, value := range cmp.Or(proposed, &columntable.Table{}).Values {
 		if value.Meaning == columntable.Yes && slices.Contains(values, value.Text) {

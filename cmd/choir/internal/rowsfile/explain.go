@@ -17,7 +17,9 @@ func (from SchemaSource) showColumns(
 	t *cli.Terminal, d *infer.Draft, positive string, openRows *leakage.Report,
 ) (*columntable.Table, error) {
 	table := columntable.New(d, *from.summaries, positive)
-	//SUSPECTS
+	for i, c := range table.Columns {
+		table.Columns[i].Suspect = openRows.Doubt(c.Name)
+	}
 	if from.Show != nil {
 		return table, from.Show(table)
 	}

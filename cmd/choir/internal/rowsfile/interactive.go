@@ -16,17 +16,17 @@ import (
 )
 
 // Interview asks about the columns of the shops' files or, without shops, of from.File. It applies
-// the answers to `from`, and prints the equivalent command.
+// the answers to `from`, and returns the message with which the command should end.
 func (from *SchemaSource) Interview(
 	ctx context.Context, t *cli.Terminal, shops []shopsfile.Shop,
-) error {
+) (ending string, err error) {
 	if from.Schema != "" {
-		return usererr.Usage("--interactive drafts a schema, so it cannot be combined with --schema",
+		return "", usererr.Usage("--interactive drafts a schema, so it cannot be combined with --schema",
 			"omit one of them")
 	}
 	info, err := os.Stat(from.File)
 	if err == nil && !info.Mode().IsRegular() && !info.IsDir() {
-		return usererr.Usage("--interactive reads the file several times, but "+from.File+" is a pipe",
+		return "", usererr.Usage("--interactive reads the file several times, but it is a pipe",
 			"save the rows to a file")
 	}
 	flags, err := interview.Run(ctx, interview.Config{In: os.Stdin, Out: t.Err, Given: from.has,
@@ -35,12 +35,11 @@ func (from *SchemaSource) Interview(
 			return from.with(flags).draftQuietly(shops)
 		}})
 	if err != nil {
-		return err
+		return "", err
 	}
 	*from = from.with(flags)
-	_, err = fmt.Fprintf(t.Err, "\nTo repeat this without questions, run:\n  %s\n\n",
-		interview.Command(t.Args, flags))
-	return err
+	fmt.Fprintln(t.Err)
+	return "\nTo repeat this without questions, run:\n  " + interview.Command(t.Args, flags) + "\n", nil
 }
 
 // Confirmed returns the columns that the user has declared to be known at prediction time.

@@ -1,6 +1,7 @@
 package leakage
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -120,6 +121,16 @@ func (r *Report) Warnings() (all []string) {
 		}
 	}
 	return all
+}
+
+// Doubt says why an input may be known only afterwards, or returns "". r may be nil.
+func (r *Report) Doubt(input string) string {
+	for _, f := range cmp.Or(r, &Report{}).Suspects {
+		if f.Column == input {
+			return f.Reason
+		}
+	}
+	return ""
 }
 
 func columnsOf(findings []Finding) string {

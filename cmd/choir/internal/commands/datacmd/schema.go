@@ -182,9 +182,11 @@ func (c *schemaCommand) draftFile(ctx context.Context, t *cli.Terminal) error {
 		Flags: &c.Flags, DraftFlags: c.DraftFlags, ForTable: true, NoCustomers: c.NoCustomers,
 		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy}}
 	if c.Interactive {
-		if err := from.Interview(ctx, t, nil); err != nil {
+		ending, err := from.Interview(ctx, t, nil)
+		if err != nil {
 			return err
 		}
+		defer fmt.Fprint(t.Err, ending)
 	}
 	d, err := rowsfile.Draft(t, from)
 	if err == nil {

@@ -102,9 +102,11 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	from := c.source(t, out)
 	if c.Interactive {
-		if err := from.Interview(ctx, t, shops); err != nil {
+		ending, err := from.Interview(ctx, t, shops)
+		if err != nil {
 			return err
 		}
+		defer fmt.Fprint(t.Err, ending)
 	}
 	chain, err := rowsfile.DraftShared(t, shops, from)
 	if err != nil || c.DryRun {
@@ -117,7 +119,12 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	r.OpenRows = chain.OpenRows
+	r.OpenRows, r.Columns = chain.OpenRows, chain.Columns.Cells()
+	if c.Schema == "" { // whoever supplies a schema has chosen its inputs
+		for _, input := range chain.Columns.Unconfirmed(from.Confirmed()) {
+			r.Unconfirmed = append(r.Unconfirmed, input.Name)
+		}
+	}
 	if chain.PersonalNodes {
 		fmt.Fprintf(t.Err, "note: column %s seems to identify people, so choir up will start one node "+
 			"for the whole file. Otherwise, each person's identifier would appear in %s, and the audit "+
