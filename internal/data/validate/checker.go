@@ -45,7 +45,7 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 	case Identifies(c):
 		ch.columns[k].ID(*ch.Line, strings.TrimSpace(text))
 	case c.Kind != schemas.Numeric, c.Quantity, math.IsNaN(x):
-	case c.Duration != "": // durations are converted to the column's unit
+	case c.Duration != "", c.Since != "": // durations are converted to the column's unit
 	case ch.asIs:
 		ch.columns[k].Amount(*ch.Line, text)
 	default:
@@ -62,6 +62,7 @@ func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 	case ch.absentIn[k] == ch.row:
 		ch.columns[k].Absent()
 	default:
+		ch.columns[k].dates = c.Since != ""
 		ch.columns[k].Number(*ch.Line, x)
 	}
 }

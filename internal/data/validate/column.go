@@ -14,6 +14,7 @@ type Column struct {
 	missing   int  // number of rows in which the value is missing
 	firstLine int  // first line on which the column's value is 0 or missing
 	absent    bool // the column was absent from at least one row
+	dates     bool // the numbers are computed from dates, so their unit cannot be wrong
 }
 
 // Absent records a row that lacks the column. Call it instead of Number.
@@ -53,13 +54,16 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 		past = &History{}
 	}
 	note := Note{Absent: c.absent}
+	emptied := past.checkEmptied(c, r.Open)
+	note.Void = emptied != nil && asIs
+	if c.dates {
+		c = &Column{}
+	}
 	warning := c.units.check(&c.magnitudes, past, &note)
 	jump := past.checkJump(&c.magnitudes, r.Recent[name])
 	if jump != nil {
 		r.recordJump(name, jump, asIs, &note)
 	}
-	emptied := past.checkEmptied(c, r.Open)
-	note.Void = emptied != nil && asIs
 	switch warning = cmp.Or(warning, emptied, past.checkExtreme(&c.magnitudes)); {
 	// A warning was already found. It also explains any sudden change in the scale of the numbers,
 	// so do not warn about that change separately.

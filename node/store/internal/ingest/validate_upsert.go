@@ -34,6 +34,9 @@ type changedColumn struct {
 func newChangedValues(schema *schemas.Schema, sh *engine.Shape) (all changedValues) {
 	places := numberColumns(schema, sh)
 	for _, name := range slices.Sorted(maps.Keys(places)) {
+		if schema.Columns[schemas.ColumnIndex(schema, name)].Since != "" {
+			continue // dates have no unit
+		}
 		all = append(all, changedColumn{name: name, at: places[name],
 			pixel: schema.Image != nil && name != schema.Label})
 	}
