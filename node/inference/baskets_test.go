@@ -449,7 +449,13 @@ func TestEmptyCustomerIsAGuest(t *testing.T) {
 		t.Errorf("null: %d %s", w.Code, w.Body)
 	}
 	s.send("900,NA,2026-03-11 10:00,i8,1\n901,NA,2026-03-11 10:00,i9,1\n")
-	s.wantBest("customer=NA", "", "i8", "i9")
+	if got, want := s.ranking("customer=NA", ""), s.ranking("customer=", ""); got != want {
+		t.Errorf("NA: got %s, want %s", got, want)
+	}
+	taken, err := s.addFeedback(Feedback{PredictionID: s.offer("customer=NA", "").id, Outcome: "i8"})
+	if err != nil || taken.Examples != 0 || taken.Warning != "1 row without a customer skipped" {
+		t.Errorf("feedback: %+v, %v", taken, err)
+	}
 }
 
 func TestCommasInAHistoryGetAHint(t *testing.T) {

@@ -8,11 +8,13 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
+	"choir.example/internal/present/format"
 	"choir.example/node/store"
 )
 
@@ -107,7 +109,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil {
 		return nil, err
 	}
-	outcomes, err := f.outcomes(sent, examples, now)
+	outcomes, guests, err := f.outcomes(sent, examples, now)
 	if err != nil {
 		return nil, err
 	}
@@ -117,6 +119,13 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	warning, err := checkHistoryKeys(growth.Schema(), outcomes)
 	if err != nil {
 		return nil, err
+	}
+	if guests > 0 {
+		warning = strings.TrimSuffix(format.Count(guests, "row")+" without a customer skipped; "+
+			warning, "; ")
+	}
+	if outcomes == nil {
+		return &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Warning: warning}, nil
 	}
 	for i, o := range outcomes {
 		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless || zoneless

@@ -3,6 +3,8 @@ package inference
 import (
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"time"
 
 	"choir.example/internal/data/schemas"
@@ -24,9 +26,11 @@ type outcome struct {
 // outcomes pairs the feedback's labels with a prediction's input rows. The rows must already be
 // converted to the table's schema. A row whose outcome is not known yet is skipped, so that its
 // values are not added to the schema.
+//
+// It skips and counts the rows that lack a required owner, as an import does.
 func (f *Feedback) outcomes(
 	sent *inputRestorer, rows []schemas.Row, now time.Time,
-) ([]outcome, error) {
+) (all []outcome, guests int, _ error) {
 	own := sent.growth.Schema()
 	// The feedback applies either to all of the prediction's rows or to just one. `first` is the
 	// index in `rows` of the first row that it applies to. `number` is that row's position in the
@@ -34,7 +38,7 @@ func (f *Feedback) outcomes(
 	first, number := 0, max(f.Row, 1)
 	switch alone := sent.p.resent && len(rows) == 1; {
 	case f.Row < 0 || f.Row > maxRows || f.Row > len(rows) && !alone:
-		return nil, fmt.Errorf("row is %d; expected 1 to %d, the number of rows in the prediction",
+		return nil, 0, fmt.Errorf("row is %d; expected 1 to %d, the number of rows in the prediction",
 			f.Row, len(rows))
 	case f.Row > 0 && !alone:
 		first, rows = f.Row-1, rows[f.Row-1:f.Row]
@@ -42,9 +46,8 @@ func (f *Feedback) outcomes(
 	baskets := own.LabelColumn().Kind == schemas.ID
 	values, err := f.byRow(len(rows), baskets)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	var all []outcome
 	labels := 0
 	for i, v := range values {
 		if v == nil {
@@ -55,23 +58,37 @@ func (f *Feedback) outcomes(
 			o.ID = fmt.Sprintf("%s/%d", f.PredictionID, number+i)
 		}
 		if err := sent.restore(o.row, rows[i]); err != nil {
-			return nil, err
+			return nil, 0, err
+		}
+		if lacksRequiredOwner(own, rows[i]) {
+			guests++
+			continue
 		}
 		if err := o.label(sent, rows[i], v, now); errors.Is(err, schemas.ErrNotBoolean) {
-			return nil, fmt.Errorf("outcome: %w; give the outcome as true or false, even if your data "+
+			return nil, 0, fmt.Errorf("outcome: %w; give the outcome as true or false, even if your data "+
 				"files use other words for it", err)
 		} else if err != nil {
-			return nil, fmt.Errorf("outcome: %w", err)
+			return nil, 0, fmt.Errorf("outcome: %w", err)
 		}
 		if all, labels = append(all, o), labels+len(o.labels); labels > maxRows {
-			return nil, fmt.Errorf("outcome: more than %d items; send the feedback in several requests",
+			return nil, 0, fmt.Errorf("outcome: more than %d items; send the feedback in several requests",
 				maxRows)
 		}
 	}
-	if all == nil {
-		return nil, fmt.Errorf("outcome: label %s: the value is missing", own.Label)
+	if all == nil && guests == 0 {
+		return nil, 0, fmt.Errorf("outcome: label %s: the value is missing", own.Label)
 	}
-	return all, nil
+	return all, guests, nil
+}
+
+func lacksRequiredOwner(s *schemas.Schema, row schemas.Row) bool {
+	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
+		if !c.Owner || !c.Required {
+			return false
+		}
+		at, _ := s.Place(c.Name)
+		return math.IsNaN(row[at])
+	})
 }
 
 // byRow returns the outcome of each of n rows. An outcome that is not known yet is nil.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Values holds one column of a prediction request, with one value per row. Only one of the four
@@ -249,6 +250,8 @@ func (c *Column) plain(v *Values, rows []Row, place int) int {
 // there is no replacement or no callback.
 func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (err error) {
 	switch {
+	case (c.Owner || c.Entity) && NamesNobody(c, strings.TrimSpace(v.text(k))):
+		setMissing(into)
 	case v.Mixed != nil:
 		err = c.fromInput(v.Mixed[k], into)
 	case v.Texts != nil:

@@ -1,6 +1,9 @@
 package schemas
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // IsMissingWord reports whether text is a common missing-value marker, such as NA or NULL. No
 // marker is a valid number, date or boolean.
@@ -14,6 +17,13 @@ func IsMissingWord(text string) bool {
 		return true
 	}
 	return false
+}
+
+// NamesNobody reports whether a trimmed cell of an owner or entity column has a marker such as NA
+// instead of an id. The marker is an ordinary value if the column lists it or is part of the key.
+func NamesNobody(c *Column, text string) bool {
+	return (c.Owner || c.Entity && !c.Required) && !c.Key && IsMissingWord(text) &&
+		!slices.Contains(c.Categories, text)
 }
 
 // IsBoolean reports whether text is a valid value for a boolean column.

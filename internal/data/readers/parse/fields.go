@@ -36,6 +36,7 @@ type fieldParser struct {
 	// uses it only to match values case-insensitively.
 	growth      *growth.Growth
 	lastEmpty   bool // true if the most recently parsed field was empty
+	lastGuest   bool // true if it had a marker such as NA instead of a string id
 	saw16Bits   bool // true if any image was a 16-bit PNG
 	sawPositive bool // true if any row's label equalled Config.Positive
 	// `yes` and `no` are the words that the file uses for true and false in a boolean label. `yes`
@@ -200,6 +201,9 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 		return f.normalizeDerived(c, k, text)
 	case text == "", c.Kind != schemas.Text && c.Kind != schemas.Category && !schemas.Named(c) &&
 		!IsDigit(text[0]) && schemas.IsMissingWord(text):
+		return "", nil
+	case schemas.NamesNobody(c, text) && !(c.Required && f.config.Unlabelled):
+		f.lastGuest = true
 		return "", nil
 	case c.Kind == schemas.Numeric && !IsPlainNumber(text):
 		return f.numbers[k].amount(text)

@@ -38,7 +38,7 @@ type rowReader struct {
 	// allows this.
 	absent []int
 	// lacksOwner is true if the current row must be skipped because its required owner column is
-	// empty. It is used only if the schema sets Grow.
+	// a marker such as NA, or is empty in a schema that sets Grow.
 	lacksOwner bool
 	lacksKey   string // the first key column that is empty in the current row; see finishRow
 
@@ -197,7 +197,7 @@ func (f *rowReader) set(
 	row schemas.Row, k int, read func(c *schemas.Column, into []float64) error,
 ) error {
 	c, into := &f.schema.Columns[k], row[f.places[k]:f.places[k+1]]
-	f.fields.lastEmpty = false
+	f.fields.lastEmpty, f.fields.lastGuest = false, false
 	err := read(c, into)
 	if err == nil {
 		f.checker.Value(c, k, into[0])
@@ -212,7 +212,8 @@ func (f *rowReader) set(
 		}
 		err = growth.MarkStrict(f.fields.config.Growth, err)
 	}
-	if err != nil && c.Owner && f.fields.lastEmpty && f.schema.Grow && !f.fields.config.Unlabelled {
+	guest := f.fields.lastGuest || f.fields.lastEmpty && f.schema.Grow
+	if err != nil && c.Owner && guest && !f.fields.config.Unlabelled {
 		f.lacksOwner = true
 		return nil
 	}
