@@ -27,7 +27,8 @@ func (s *Store) SetSchema(schema *schemas.Schema) error { return s.importer.SetS
 // earlier rows.
 //
 // If the schema has a key, Import upserts: it skips unchanged rows and replaces changed rows.
-// Without a key, it adds all rows, with these exceptions:
+// With Schema.ReplaceGroups, it does the same for the rows of each group and time. Otherwise it
+// adds all rows, with these exceptions:
 //
 //   - If a file with the same bytes was imported before, Import only restores the rows that Repair
 //     dropped. It returns an error if the settings have changed so that the file would now produce

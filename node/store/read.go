@@ -47,7 +47,8 @@ func (s *Store) CheckStableSplit() error { return table.CheckStableSplit(s.table
 // SplitsGroupsByPeriod reports whether a row's split may depend on the date of another row.
 func (s *Store) SplitsGroupsByPeriod() bool { return table.SplitsGroupsByPeriod(s.table.State()) }
 
-// HasInherited reports whether rows may hold values from other rows of their group.
+// HasInherited reports whether rows may hold values from other rows of their group, or may have
+// been replaced together with them.
 func (s *Store) HasInherited() bool { return table.HasInherited(s.table.State()) }
 
 // RowWarnings describes the rows that never mature or cannot be evaluated. It may read the whole

@@ -202,7 +202,8 @@ type Schema struct {
 	// outcome. It requires a key, and is not part of a job's schema.
 	LogPredictions bool `json:"logPredictions,omitempty"`
 	// ReplaceGroups makes a file replace the stored rows of the groups that it contains, so that
-	// exports may overlap. It has no effect in a table with a key, and is not part of a job's schema.
+	// exports may overlap. Dated rows without a group are added only if they are not stored yet. It
+	// has no effect in a table with a key, and is not part of a job's schema.
 	ReplaceGroups bool `json:"replaceGroups,omitempty"`
 	// History adds inputs that a node computes from its earlier rows. It may be nil.
 	History *History `json:"history,omitempty"`

@@ -161,16 +161,16 @@ func checkHistory(p fedavg.Privacy, h *schemas.History) error {
 	return nil
 }
 
-// CheckInherited returns an error if rows inherit values from their group's first row, but the job
-// does not protect a group's rows together. A window would divide them among days.
+// CheckInherited returns an error if the rows of a group depend on each other, but the job
+// does not protect them together. A window would divide them among days.
 func CheckInherited(p fedavg.Privacy, inherits bool) error {
 	switch {
 	case !inherits || !p.Protects():
 	case p.User == "":
-		return setting.Errorf("privacy", ": the rows of a group inherit values from its first row, so "+
-			"they must be protected together; set user to the owner column")
+		return setting.Errorf("privacy", ": the rows of a group depend on each other through inherit "+
+			"or replaceGroups, so they must be protected together; set user to the owner column")
 	case p.Window > 0:
-		return setting.Errorf("window", " cannot be used with columns that set inherit, because a "+
+		return setting.Errorf("window", " cannot be used with inherit or replaceGroups, because a "+
 			"group's rows may arrive on different days; remove window")
 	}
 	return nil

@@ -198,7 +198,7 @@ func newSubmission(
 	if s.Spec, err = s.resolve(); err != nil {
 		return nil, err
 	}
-	if err := s.checkWindow(); err != nil {
+	if err := cmp.Or(s.checkWindow(), s.checkGroups()); err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
 	if s.Backtest, err = j.Backtest.Message(); err != nil {

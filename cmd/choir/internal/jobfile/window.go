@@ -3,7 +3,9 @@ package jobfile
 import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 )
 
@@ -27,6 +29,20 @@ func (s *Submission) checkWindow() error {
 			"the job's schema and on the nodes", table.Name)
 	}
 	return jobspec.Declare(s.Spec).CheckJudged(s.Spec, s.file.Validation != "")
+}
+
+// checkGroups rejects a private job that nodes would decline because of replaceGroups, which the
+// JobSpec does not hold.
+func (s *Submission) checkGroups() error {
+	settings, err := jobspec.Settings(s.Spec)
+	if err != nil || !mechanism.DPSGD(settings.Privacy) || s.schema == nil {
+		return nil // invalid settings are reported with the rest of the JobSpec
+	}
+	table, err := rowsfile.ReadTableSchema(s.SchemaFile)
+	if err != nil {
+		return err
+	}
+	return protect.CheckInherited(settings.Privacy, schemas.CouplesGroups(table))
 }
 
 // WindowNote returns a note for the operator about a private job that reads only recent days (the

@@ -70,8 +70,9 @@ optional columns may be missing. With labelDelay, rows are stored until their ou
 docs/how-to/order-exports.md.
 
 If the schema has a key, the import is an upsert: unchanged rows are skipped, and changed rows are
-replaced. Without a key, all rows are added: only an identical file is skipped, and an overlap with
-earlier rows causes a warning. See docs/how-to/keys.md.
+replaced. With replaceGroups, rows are recognised by their order and time instead. Otherwise all
+rows are added: only an identical file is skipped, and an overlap with earlier rows causes a
+warning. See docs/how-to/keys.md.
 
 Formats: csv has a header line; jsonl has one JSON object per line; text has a label, a tab and a
 text on each line; idx is the format of MNIST. Parquet and .xlsx files are detected from their
@@ -306,7 +307,7 @@ func (c *Command) load(
 		return importHint(cmp.Or(rowsfile.PipeError(file), err))
 	}
 	rowsfile.PrintSkipped(t, got.Skipped)
-	if got.Skipped.NoOutcome > 0 && !schema.Keyed() {
+	if got.Skipped.NoOutcome > 0 && !schemas.MergesFiles(schema) {
 		fmt.Fprintln(t.Err, "note: rows without an outcome were skipped. If you import them later from "+
 			"a new export, the other rows will be duplicated; to prevent this, set key: true on the "+
 			"column that identifies a row")

@@ -64,7 +64,7 @@ type ImportRecord struct {
 	// all of its rows were lost. If the rows are imported again, they can then keep their original
 	// arrival day. A new arrival day would give them a second privacy budget.
 	Lost int `json:"lost,omitempty"`
-	// Inherited is true if the rows may have inherited values, although the schema no longer says so.
+	// Inherited is true if the rows may depend on their groups, although the schema no longer says so.
 	Inherited bool `json:"inherited,omitempty"`
 	// Partial is true if this import read a sheet of a workbook and skipped some of its rows. Those
 	// rows were already in other imports of the same workbook.

@@ -52,7 +52,7 @@ func (f *fileWriter) noteBlocked(row schemas.Row) error {
 		b.tx, b.keys = f.tx, map[keyindex.Key]bool{}
 		b.rows = stagedRows{tx: f.tx, to: f.tx.NewImport(f.src.Name, engine.DefaultShares())}
 	}
-	if f.upsert != nil {
+	if f.upsert != nil && f.upsert.keys != nil {
 		if key, ok := table.RowKey(f.upsert.keys, row); ok {
 			b.keys[key] = true
 		}
@@ -197,6 +197,9 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, e
 	if len(b.stored) == 0 {
 		return copies, nil
 	}
+	// The merge may have removed all rows of a block.
+	b.blocks = slices.DeleteFunc(b.blocks,
+		func(one *engine.Block) bool { return b.tx.Block(one.Place) == nil })
 	skipped := bitset{}
 	for n := range uint64(b.rows.rows) {
 		if !b.stored.has(n) {

@@ -36,9 +36,9 @@ const (
 var ErrOverlap = errors.New("the file duplicates rows that are already in the table")
 
 // checkOverlap returns a warning if a file without keys duplicates rows of an earlier import. With
-// OverlapRefuse it returns an error instead.
+// OverlapRefuse it returns an error instead. It ignores the rows in `except`, which may be nil.
 func checkOverlap(
-	ctx context.Context, tx *table.Tx, file *stagedRows, absent []string, src *Source,
+	ctx context.Context, tx *table.Tx, file *stagedRows, except bitset, absent []string, src *Source,
 ) (string, error) {
 	blocks := tx.Base().InOrder()
 	if len(blocks) == 0 {
@@ -46,9 +46,10 @@ func checkOverlap(
 	}
 	grown := slices.ContainsFunc(blocks,
 		func(b *engine.Block) bool { return b.ShapeID != tx.Shape().ID })
-	m := &rowMatcher{tx: tx, file: file.each, absent: absent, blocks: blocks, includes: everyRow,
-		skips:  func(column *schemas.Column) bool { return (column.Owner || column.Group) && grown },
-		trusts: func(v overlap.Verdict) bool { return v.Overlaps }}
+	m := &rowMatcher{tx: tx, file: file.without(except), absent: absent, blocks: blocks,
+		includes: everyRow,
+		skips:    func(column *schemas.Column) bool { return (column.Owner || column.Group) && grown },
+		trusts:   func(v overlap.Verdict) bool { return v.Overlaps }}
 	equal := 0
 	err := m.run(ctx, func(_, _ uint64) error {
 		equal++

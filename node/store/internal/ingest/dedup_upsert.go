@@ -34,8 +34,8 @@ var ErrRepeatedKey = errors.New("two rows have the same key")
 // the row would expire early.
 type upsert struct {
 	tx     *table.Tx
-	name   string // file name, for error messages
-	keys   *schemas.Keys
+	name   string        // file name, for error messages
+	keys   *schemas.Keys // nil if mergeLines pairs the rows; all keys are then zero
 	hasher *rowHasher
 	times  forget.Times
 	// `histories` locates the history columns, which hold sequences of ids copied from earlier
@@ -54,6 +54,7 @@ type upsert struct {
 	// The `corrections` field tracks replaced rows, so that a validation warning can be cleared
 	// once the rows that caused it are corrected. upsert.match initialises the field.
 	corrections corrections
+	now         int64 // Unix time at which the comparison started
 
 	// row returns incoming row n, counting from 0. The result is valid until the next call. Access
 	// in ascending order is fast.
@@ -108,7 +109,10 @@ const unlabelledBit = 1 << 15
 // row's history columns, which hold sequences of ids derived from earlier rows. The argument
 // `absent` lists the columns that the row lacks.
 func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
-	key, ok := table.RowKey(u.keys, row)
+	key, ok := keyindex.Key{}, true
+	if u.keys != nil {
+		key, ok = table.RowKey(u.keys, row)
+	}
 	if !ok {
 		return key, errors.New("the key is missing")
 	}
@@ -139,7 +143,7 @@ func (u *upsert) match(ctx context.Context) (err error) {
 	if u.index, err = u.tx.OpenKeyIndex(ctx); err != nil {
 		return err
 	}
-	u.corrections = newCorrections(u.tx)
+	u.corrections, u.now = newCorrections(u.tx), u.tx.Now().Unix()
 	// Collect the incoming rows whose keys are already in the index. Sort them by the block that
 	// holds the matching stored row. Each sort record holds:
 	//
@@ -226,7 +230,7 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	if err != nil && !errors.Is(err, engine.ErrNoBlock) {
 		return err
 	}
-	now, confirmed := u.tx.Now().Unix(), false
+	confirmed := false
 	for i := 0; err == nil && i < rows.Len(); i++ {
 		key, ok := table.RowKey(u.keys, rows.Row(i))
 		at := sort.Search(len(group), func(k int) bool { return group[k][1] >= key.High })
@@ -235,27 +239,7 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 			if arriving != key || u.isMatched(n) {
 				continue
 			}
-			u.setMatched(n)
-			absent, unlabelled := uint16(group[at][4]&^unlabelledBit), group[at][4]&unlabelledBit != 0
-			// An empty label never overwrites a stored one, which may come from feedback.
-			keepsLabel := unlabelled && u.report.Labelled(rows.Row(i))
-			stored := u.absent.without(absent, rows.Row(i))
-			if keepsLabel {
-				stored = slices.Clone(stored)
-				stored[u.tx.Schema().LabelPlace()] = math.NaN()
-			}
-			equal := u.hasher.hash(stored)[0] == group[at][3]
-			switch {
-			case u.onlyAdds, keepsLabel && equal:
-				u.counts.unchanged++
-			case equal && !u.revives(rows, i):
-				u.counts.unchanged++
-				confirmed = u.report.Repeat(rows.Row(i), &rows.Meta[i], now) || confirmed
-			default:
-				u.counts.replaced++
-				u.pending = append(u.pending,
-					replacement{place: place, i: i, n: n, absent: absent, keepsLabel: keepsLabel})
-			}
+			confirmed = u.compareRow(rows, i, n, group[at][3], group[at][4]) || confirmed
 		}
 	}
 	if confirmed {
@@ -275,6 +259,33 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 		return nil
 	}
 	return u.replace(false)
+}
+
+// compareRow matches incoming row n with stored row i, and schedules a replacement if they differ.
+// `hash` and `lacks` are from the row's record in byKey. It reports whether it changed rows.Meta.
+func (u *upsert) compareRow(rows *engine.Rows, i, n int, hash, lacks uint64) (confirmed bool) {
+	u.setMatched(n)
+	absent, unlabelled := uint16(lacks&^unlabelledBit), lacks&unlabelledBit != 0
+	// An empty label never overwrites a stored one, which may come from feedback.
+	keepsLabel := unlabelled && u.report.Labelled(rows.Row(i))
+	stored := u.absent.without(absent, rows.Row(i))
+	if keepsLabel {
+		stored = slices.Clone(stored)
+		stored[u.tx.Schema().LabelPlace()] = math.NaN()
+	}
+	equal := u.hasher.hash(stored)[0] == hash
+	switch {
+	case u.onlyAdds, keepsLabel && equal:
+		u.counts.unchanged++
+	case equal && !u.revives(rows, i):
+		u.counts.unchanged++
+		confirmed = u.report.Repeat(rows.Row(i), &rows.Meta[i], u.now)
+	default:
+		u.counts.replaced++
+		u.pending = append(u.pending,
+			replacement{place: rows.Place(), i: i, n: n, absent: absent, keepsLabel: keepsLabel})
+	}
+	return confirmed
 }
 
 // revives reports whether importing an expired row again makes it usable. This is true for a row
@@ -448,10 +459,7 @@ func (u *upsert) mergeFile(
 	// The staged blocks cannot be stored unchanged, for example because they contain rows that the
 	// table already has. Copy the new rows into new, full blocks. This avoids the many small blocks
 	// that could result from deleting rows in place.
-	own := *staged.Import
-	own.ID = tx.NewImportID()
-	a := tx.AddImport(own)
-	a.Now, a.Report = staged.Now, staged.Report
+	a := file.newCopy()
 	err = u.appendNewRows(ctx, a)
 	tx.DropImport(staged.Import.ID)
 	return a.Import, err

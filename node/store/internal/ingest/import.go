@@ -31,6 +31,11 @@ type Imported struct {
 
 	Replaced  int `json:"replaced"`  // stored rows that had the same key but different values
 	Unchanged int `json:"unchanged"` // rows whose key and values the table already had
+	// Under Schema.ReplaceGroups, Removed is the number of stored rows that their groups no longer
+	// have. PartialGroups is the number of groups that were left unchanged, because the file has only
+	// some of their stored rows.
+	Removed       int `json:"removed,omitempty"`
+	PartialGroups int `json:"partial_groups,omitempty"`
 	// Recognised is the number of stored rows that received a key from this file. These rows were
 	// stored before the table had a key, and were matched to the file's rows by their values.
 	Recognised int `json:"recognised"`
@@ -68,6 +73,13 @@ func (i Imported) String() string {
 	}
 	if i.Replaced+i.Unchanged > 0 {
 		text += fmt.Sprintf(", %d replaced, %d unchanged", i.Replaced, i.Unchanged)
+	}
+	if i.Removed > 0 {
+		text += fmt.Sprintf(", %d removed from changed groups", i.Removed)
+	}
+	if i.PartialGroups > 0 {
+		text += fmt.Sprintf(", %s only partly in the file and kept as stored",
+			format.Count(i.PartialGroups, "group"))
 	}
 	if i.Recognised > 0 {
 		text += fmt.Sprintf(", %d matched to stored rows without a key", i.Recognised)
@@ -168,14 +180,14 @@ func (im *Importer) ImportIDX(
 // It returns nil if there is none, and in these cases:
 //
 //   - The file is not seekable.
-//   - The table has a key. The file's rows may then have been replaced or deleted since the earlier
-//     import.
+//   - The table has a key or ReplaceGroups. The file's rows may then have been replaced or deleted
+//     since the earlier import.
 //   - The file is a workbook, whose digest does not identify the sheet.
 func (im *Importer) importedBefore(
 	ctx context.Context, r io.Reader, src *Source,
 ) (*engine.Import, error) {
 	file, ok := r.(io.ReadSeeker)
-	if !ok || table.KeyColumns(im.table.Schema()) != nil {
+	if !ok || schemas.MergesFiles(im.table.Schema()) {
 		return nil, nil
 	}
 	start, err := file.Seek(0, io.SeekCurrent)
@@ -251,12 +263,12 @@ func (im *Importer) importRows(
 	return done, nil
 }
 
-// noRows returns the error for a file that has no usable rows. If the schema's Grow field is set,
-// it returns nil in two cases: the file is empty, or some of its rows were skipped because they
-// lack a label or an owner.
+// noRows returns the error for a file that has no usable rows. It returns nil if rows were skipped
+// for lack of an owner. If the schema's Grow field is set, it also does so if the file is empty, or
+// if rows were skipped for lack of a label.
 func noRows(schema *schemas.Schema, name string, skipped validate.Skipped) error {
 	switch {
-	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):
+	case skipped.NoOwner > 0, schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome > 0):
 		return nil
 	case skipped.Rows == 0:
 		err := usererr.WithKind(fmt.Errorf("%s has no rows", name), growth.ErrStrict)

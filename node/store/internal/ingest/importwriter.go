@@ -27,7 +27,7 @@ type fileWriter struct {
 	// it is empty, the rows are divided among the splits, based on their keys or on the file's
 	// digest.
 	part   engine.Part
-	upsert *upsert // nil if the table has no key
+	upsert *upsert // nil if the table has neither a key nor ReplaceGroups
 
 	blocked blockedRows
 	owners  *table.GroupOwners
@@ -66,8 +66,8 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = math.MinInt64 // add raises it to the time of the newest row
 	}
-	if tx.Schema().Keyed() {
-		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src, f.file.to.Report), true
+	if schemas.MergesFiles(tx.Schema()) {
+		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src, f.file.to.Report), tx.Schema().Keyed()
 		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.Schema(), tx.Shape())
 		// Ignore an error here. The saved format options are loaded again when the file is read,
 		// and the error is reported then.
@@ -109,6 +109,9 @@ func (f *fileWriter) add(line int, row schemas.Row) error {
 	if err != nil {
 		return err
 	}
+	if f.upsert.keys == nil {
+		return f.file.add(row, f.part)
+	}
 	return f.file.add(row, engine.PartOfHash(f.file.to.Import.Shares, key.High))
 }
 
@@ -141,12 +144,12 @@ func (f *fileWriter) commit(
 		done.Erased, err = f.blocked.destroyCopies(ctx, skipped.Absent)
 	}
 	f.countWaiting(&done)
-	unchanged := done.Added+done.Replaced+done.Recognised+done.Named+done.Erased == 0 &&
+	unchanged := done.Added+done.Replaced+done.Removed+done.Recognised+done.Named+done.Erased == 0 &&
 		!f.file.to.Report.HasChanges()
 	switch {
 	case err != nil:
 		return Imported{}, err
-	case unchanged && old != nil:
+	case unchanged && old != nil && done.PartialGroups == 0:
 		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
 		done.Skipped.Warnings = f.sheetWarnings
 		// The file was imported before and changes no rows. If the user gave new format options,
@@ -191,6 +194,8 @@ func (f *fileWriter) merge(
 		return nil, nil, err
 	}
 	switch {
+	case f.upsert != nil && f.upsert.keys == nil:
+		added, err = f.mergeLines(ctx, old, done)
 	case f.upsert != nil:
 		added, err = f.upsert.mergeFile(ctx, &f.file, done)
 		if err == nil {
@@ -251,7 +256,7 @@ func (f *fileWriter) mergeKeyless(
 		err = f.file.drop(n.paired)
 	}
 	if err == nil {
-		done.Overlap, err = checkOverlap(ctx, f.tx, &f.file, n.absent, &f.src)
+		done.Overlap, err = checkOverlap(ctx, f.tx, &f.file, nil, n.absent, &f.src)
 	}
 	if err == nil {
 		err = markColumnsAdded(f.tx, n.absent)

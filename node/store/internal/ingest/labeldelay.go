@@ -3,6 +3,7 @@ package ingest
 import (
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/table"
@@ -20,7 +21,7 @@ func (f *fileWriter) countWaiting(done *Imported) {
 	done.Matured, done.TableWaiting = report.Matured(), w.Rows
 	var text string
 	switch {
-	case !tx.Schema().Keyed() && w.Rows > 0:
+	case !schemas.MergesFiles(tx.Schema()) && w.Rows > 0:
 		text = format.Count(w.Rows, "row") + " may never mature: "
 	case w.Unreported > 0:
 		text = fmt.Sprintf("%s lacks %s whose label delay has ended; ", f.src.Name,

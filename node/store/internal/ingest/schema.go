@@ -141,9 +141,9 @@ func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 }
 
 // applyRowRules updates the stored rows after the schema `held` has been replaced by one with a
-// longer label delay, or without inheritance.
+// longer label delay, or without inheritance or ReplaceGroups.
 func applyRowRules(tx *table.Tx, held *schemas.Schema) error {
-	if schemas.Inherits(held) && !schemas.Inherits(tx.Schema()) {
+	if schemas.CouplesGroups(held) && !schemas.CouplesGroups(tx.Schema()) {
 		for _, r := range tx.Imports() {
 			tx.EditImport(r.ID).Inherited = true
 		}

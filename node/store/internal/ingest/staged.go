@@ -106,6 +106,15 @@ func (f *stagedRows) without(marked bitset) rowSource {
 	}
 }
 
+// newCopy starts an empty import that is otherwise like the staged one.
+func (f *stagedRows) newCopy() *engine.Appender {
+	own := *f.to.Import
+	own.ID = f.tx.NewImportID()
+	a := f.tx.AddImport(own)
+	a.Now, a.Report = f.to.Now, f.to.Report
+	return a
+}
+
 // drop removes the staged rows whose numbers are in the given set.
 func (f *stagedRows) drop(marked bitset) error {
 	left := stagedRows{tx: f.tx, to: f.to}

@@ -3,8 +3,8 @@ package ingest
 import (
 	"sync"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/node/store/internal/table"
 )
 
 // fileValidator returns a validate.Review that compares a new file with a sample of the table's
@@ -13,7 +13,7 @@ func (im *Importer) fileValidator() *validate.Review {
 	sn := im.table.Snapshot()
 	defer sn.Close()
 	past, _ := columnHistory(sn)
-	review := &validate.Review{Past: past, Keyed: table.KeyColumns(sn.State().Schema) != nil}
+	review := &validate.Review{Past: past, Keyed: schemas.MergesFiles(sn.State().Schema)}
 	review.Newest, review.Daily = newestTime(sn)
 	return review
 }

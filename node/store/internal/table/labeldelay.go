@@ -144,7 +144,7 @@ func CountWaiting(
 // MaturityHint tells the owner of a table how to make waiting rows mature.
 func MaturityHint(schema *schemas.Schema) string {
 	const declare = "if no outcome is missing, run choir data complete --until DATE"
-	if schema.Keyed() {
+	if schemas.MergesFiles(schema) {
 		return "import an export that has these rows together with recent ones, or, " + declare
 	}
 	return "the table has no key, so a later export cannot update them; set key: true on the " +

@@ -26,9 +26,9 @@ func CheckStableSplit(st *engine.State) error {
 	return nil
 }
 
-// HasInherited reports whether rows of the table may hold values from other rows of their group.
+// HasInherited reports whether rows of the table may depend on other rows of their group.
 func HasInherited(st *engine.State) bool {
-	return st.Schema != nil && schemas.Inherits(st.Schema) ||
+	return st.Schema != nil && schemas.CouplesGroups(st.Schema) ||
 		st.FindImport(func(r *engine.ImportRecord) bool { return r.Inherited }) != nil
 }
 

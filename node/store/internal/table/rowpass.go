@@ -16,6 +16,7 @@ const (
 	HiddenExpired = 1 << iota
 	HiddenErased
 	HiddenSuspended
+	HiddenObsolete // marks rows that an import removes before it commits; never stored
 )
 
 // Predicate reports whether a row is selected.
