@@ -88,11 +88,17 @@ func checkTask(s *choirv1.JobSpec) error {
 	if schema == nil || err != nil {
 		return err
 	}
-	if schema.NoCustomers {
-		return errors.New("noCustomers belongs to a table's schema; remove it from the job's schema")
-	}
-	if schema.LogPredictions {
-		return errors.New("logPredictions belongs to a table's schema; remove it from the job's schema")
+	for _, key := range []struct {
+		name string
+		set  bool
+	}{
+		{"noCustomers", schema.NoCustomers}, {"logPredictions", schema.LogPredictions},
+		{"replaceGroups", schema.ReplaceGroups}, {"noneOf", schema.LabelColumn().NoneOf != nil},
+		{"pending", schema.LabelColumn().Pending != nil},
+	} {
+		if key.set {
+			return errors.New(key.name + " belongs to a table's schema; remove it from the job's schema")
+		}
 	}
 	if schema.Grow || slices.ContainsFunc(schema.Columns,
 		func(c schemas.Column) bool { return c.Aliases != nil }) {

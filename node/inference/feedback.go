@@ -145,7 +145,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	}
 	own = cmp.Or(taken.Schema, own)
 	suspended, maturity := table.Suspended(own), schemas.NewMaturity(own)
-	s.recordOutcomes(p, outcomes, taken, func(row schemas.Row) bool {
+	s.recordOutcomes(p, own, outcomes, taken, func(row schemas.Row) bool {
 		return suspended(row) || maturity != nil && !maturity.Mature(row, now.Unix())
 	})
 	added := len(slices.Concat(taken.Added...))
@@ -188,7 +188,8 @@ func (s *Server) addOutcomes(
 // skips corrections of earlier feedback, which would be counted twice. It also skips labels that
 // the release's schema does not list, and rows that are hidden pending erasure or not yet mature.
 func (s *Server) recordOutcomes(
-	p *prediction, outcomes []outcome, taken store.Taken, hidden func(schemas.Row) bool,
+	p *prediction, own *schemas.Schema, outcomes []outcome, taken store.Taken,
+	hidden func(schemas.Row) bool,
 ) {
 	current := s.models()[p.model.Name]
 	if current == nil || current.outline != p.model {
@@ -198,6 +199,12 @@ func (s *Server) recordOutcomes(
 	for i, o := range outcomes {
 		for n, added := range taken.Added[i] {
 			if hidden(added) {
+				continue
+			}
+			if own.LabelColumn().NoneOf != nil { // the release may not know the status
+				row := slices.Clone(p.rows[o.row])
+				row[p.model.Schema.LabelPlace()] = added[own.LabelPlace()]
+				labelledRows = append(labelledRows, row)
 				continue
 			}
 			label := o.labels[taken.Given[i][n]]

@@ -175,8 +175,8 @@ var ingestErrors = []struct {
 	{schemas.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},
 	{validate.ErrMissingWord, 0, "list the strings that mean a missing value, such as " +
 		"?missing=NA,NULL"},
-	{validate.ErrLabelWords, 0, "specify what the label's values mean: for example, add " +
-		"?missing=open if \"open\" means an unknown outcome, or ?positive=ja if \"ja\" means true"},
+	{validate.ErrLabelWords, 0, "specify what the label's values mean: add ?positive=ja if " +
+		"\"ja\" means true, or list open outcomes under the label's key pending in the schema"},
 	{validate.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
 	{validate.ErrUnknownColumn, 0, "if the unknown column is another name for an existing column, " +
 		"add the name to that column's aliases; otherwise list it under ignore in the schema"},

@@ -58,8 +58,8 @@ func (ch *Choices) check(label, positive string) error {
 	case ch.Baskets && (derived || positive != ""):
 		return usererr.Usage("--baskets needs an item as the label",
 			"omit --positive, --filled and --since")
-	case derived && label == "":
-		return usererr.Usage("--filled and --since require --label",
+	case (derived || ch.Pending != nil) && label == "":
+		return usererr.Usage("--pending, --filled and --since require --label",
 			"name the column that holds the outcome with --label COLUMN")
 	case ch.Since != "" && ch.Time != "" && !SameName(ch.Since, ch.Time):
 		return usererr.Usage("--since makes its column the time column, but --time names another",

@@ -399,6 +399,9 @@ func (d *drafter) add(name string, among int) *profile {
 	p.kind = d.choices.kindOf(name)
 	p.hidesRemarks = isMeasured(p.kind) ||
 		slices.ContainsFunc(d.remarked, func(other string) bool { return SameName(other, name) })
+	if SameName(name, d.options.Label) && !d.choices.Filled { // with Filled, omitted means false
+		p.pending = d.choices.Pending
+	}
 	if d.keepsValues {
 		p.recorded, p.row = &valueLog{full: d.logged < d.rows}, &d.rows
 		p.probe.AddMissing(d.outlierWords(name))

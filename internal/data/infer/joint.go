@@ -155,9 +155,7 @@ func (c *collection) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !c.single {
-		warnings = append(c.rareClassWarnings(out.Schema), warnings...)
-	}
+	warnings = append(warnings, c.unseenPending(c.column(out.Schema.Label))...)
 	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, out.Warnings)
 	c.skipUndated(out.Schema)
 	c.markUnlabelled(out.Schema)
@@ -299,7 +297,7 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 		return err == nil
 	})
 	// A derived label needs no positive class. The checks only confirm that a given one matches.
-	if schemas.IsDerived(&s.Columns[schemas.LabelIndex(s)]) {
+	if schemas.IsDerived(s.LabelColumn()) && !schemas.IsOwnPositive(s.LabelColumn(), positive) {
 		positive = ""
 		defer func() {
 			for _, e := range c.files {

@@ -96,7 +96,7 @@ func (c *collection) setChosenKey(out *Draft) error {
 // no key.
 func (c *collection) markUnlabelled(s *schemas.Schema) {
 	label := &s.Columns[schemas.LabelIndex(s)]
-	if label.Filled || s.LabelDelay != "" {
+	if label.Filled || label.Pending != nil || s.LabelDelay != "" {
 		return
 	}
 	for i, e := range c.files {

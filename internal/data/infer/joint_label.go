@@ -24,6 +24,9 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 		}
 	}
 	positive := c.files[0].how.Positive
+	if positive == "" && !c.derivesLabel(label, "") {
+		positive = c.guessPositive(label)
+	}
 	label.derived = c.derivesLabel(label, positive)
 	for i, p := range label.in {
 		e := c.files[i]
@@ -34,7 +37,7 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 		filled := label.derived && (c.choices.Filled || label.every(func(p *profile) bool {
 			return len(p.nonNullWords()) == 1
 		}))
-		if !filled && p.values == p.nullWords {
+		if !filled && p.values == p.nullWords && p.seenPending == nil {
 			return nil, nil, fmt.Errorf("%s: column %s is empty; every shop's file must have values for "+
 				"the label",
 				e.name, p.name)
@@ -42,9 +45,6 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 	}
 	if label.derived {
 		return label, nil, nil
-	}
-	if positive == "" {
-		positive = c.guessPositive(label)
 	}
 	if positive == "" {
 		warnings, err = c.compareLabels(label)

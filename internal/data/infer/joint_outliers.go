@@ -9,7 +9,6 @@ import (
 	"strings"
 	"unicode"
 
-	"choir.example/internal/config/nearest"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/readers"
@@ -104,7 +103,7 @@ func (c *collection) outliersOf(
 		}
 		slices.SortStableFunc(words, func(a, b string) int { return p.words[b] - p.words[a] })
 		if found == nil && label && len(words) > 2 && p.words[words[2]] < minFrequency(e.rows) &&
-			c.mayBeTypos(e, words) {
+			s != nil {
 			found = e.misfits(p, schemas.Quoted(words[0])+" or "+schemas.Quoted(words[1]),
 				func(word string) bool { return word == words[0] || word == words[1] })
 		}
@@ -114,17 +113,6 @@ func (c *collection) outliersOf(
 		return nil
 	}
 	return found
-}
-
-// mayBeTypos reports whether the rare values of a label may be misspellings of its two frequent
-// ones, which come first in `words`. If the caller names the positive class, other values are
-// ordinary negatives, and only similar words count. The draft of a single file lists rare classes.
-func (c *collection) mayBeTypos(e *nodeFile, words []string) bool {
-	if e.how.Positive == "" {
-		return !c.single
-	}
-	return !slices.ContainsFunc(words[2:],
-		func(word string) bool { return nearest.Word(word, words[:2]) == "" })
 }
 
 // hasFrequentWord reports whether one of the suspected typos occurs so often in some file that it
@@ -326,42 +314,4 @@ func (e *nodeFile) describe(s *outliers, words []string) string {
 		text += ", and the same applies to " + format.Count(more, "more cell")
 	}
 	return text
-}
-
-// rareClassWarnings warns of label classes that are probably mistakes: a very rare class next to a
-// few large classes, or an extra class next to yes and no.
-func (c *collection) rareClassWarnings(s *schemas.Schema) (warnings []string) {
-	label, k := c.column(s.Label), schemas.LabelIndex(s)
-	if s.Columns[k].Kind != schemas.Category || !label.all.hasFewValues() {
-		return nil
-	}
-	all := label.all
-	own := slices.DeleteFunc(all.nonNullWords(), schemas.IsBoolean)
-	hasBooleans := !all.fits(schemas.Numeric) && all.digits == 0 &&
-		len(all.nonNullWords())-len(own) >= 2
-	for _, word := range all.nonNullWords() {
-		n := all.words[word]
-		if (n >= minFrequency(all.values) || n*valuesPerOutlier > all.values) &&
-			(!hasBooleans || schemas.IsBoolean(word)) {
-			continue
-		}
-		at := slices.IndexFunc(label.in, func(p *profile) bool { return p.words[word] > 0 })
-		if at < 0 {
-			continue
-		}
-		e, next, row := c.files[at], label.in[at].recorded.reader(), 0
-		for next() != word {
-			row++
-		}
-		name, line := e.locator.Place(e.name, e.lines[row])
-		hint := "if this is a mistake, correct the file"
-		if plainWord(word) {
-			hint += ", or skip such rows with " +
-				dialects.FlagText("missing", strings.TrimPrefix(e.how.Missing+","+word, ","))
-		}
-		warnings = append(warnings,
-			fmt.Sprintf("%s:%d: column %s: the value %s (%s) is treated as a separate class; %s", name, line,
-				label.in[at].name, schemas.Quoted(word), format.Count(n, "row"), hint))
-	}
-	return warnings
 }

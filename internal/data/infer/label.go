@@ -44,7 +44,9 @@ func (d *drafter) chooseLabel() (*profile, error) {
 	if err := d.convertLabel(p); err != nil {
 		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, p.name, err)
 	}
-	if n := p.missing(d.rows); n > 0 && !p.column.Filled && d.choices.LabelDelay == "" {
+	p.column.Pending = slices.Clone(d.choices.Pending)
+	if n := p.missing(d.rows); n > 0 && !p.column.Filled && p.pending == nil &&
+		d.choices.LabelDelay == "" {
 		p.note = joinNotes(format.Plural(fmt.Sprint(n), "row has no label and is",
 			"rows have no label and are")+" skipped", p.note)
 	}
@@ -58,6 +60,9 @@ func (d *drafter) convertLabel(p *profile) error {
 	}
 	if d.how.Positive == "" && d.options.Assume && !p.fits(schemas.Boolean) {
 		d.how.Positive = p.positive()
+		if d.how.Positive != "" {
+			return d.convertLabel(p)
+		}
 	}
 	items := d.holdsItems(p) && d.isEventLog(p)
 	if items && p.personal == unsharedValues && d.how.Positive == "" {

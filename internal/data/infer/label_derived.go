@@ -29,9 +29,9 @@ func (d *drafter) deriveLabel(p *profile) (derived bool, err error) {
 		err = d.asCondition(p, schemas.Column{Filled: true})
 	case d.choices.Since != "":
 		err = d.asElapsedLabel(p)
-	case positive != "" && !p.isBinaryWith(positive):
+	case positive != "" && (!p.isBinaryWith(positive) || len(p.nonNullWords()) == 2 && p.isStatus()):
 		err = d.asOneOf(p, positive)
-	case d.isOneValueOrEmpty(p):
+	case d.isOneValueOrEmpty(p) && p.pending == nil:
 		d.warn(p, fmt.Sprintf("the label is either %s or empty, so an empty cell counts as false; if "+
 			"it means that the outcome is not known, export the negative rows too",
 			schemas.Quoted(p.nonNullWords()[0])))
@@ -67,6 +67,9 @@ func (d *drafter) asOneOf(p *profile, positive string) error {
 		return errors.New("--positive requires a column of classes, such as a status")
 	}
 	values, missing := p.findValues(positive)
+	if missing != "" && schemas.Lists(p.pending, missing) {
+		return fmt.Errorf("%s is given to both --positive and --pending", schemas.Quoted(missing))
+	}
 	if missing != "" {
 		known := slices.SortedFunc(maps.Keys(p.words), compareNatural)
 		return usererr.WithHint(fmt.Errorf("no row has the value %s, which was given as the positive "+
@@ -104,7 +107,7 @@ func (p *profile) findValues(list string) (values []string, missing string) {
 // asCondition makes the label a boolean with the given OneOf or Filled setting. It returns an error
 // if the condition has the same result in all rows.
 func (d *drafter) asCondition(p *profile, c schemas.Column) error {
-	c.Name, c.Kind = p.name, schemas.Boolean
+	c.Name, c.Kind, c.Pending = p.name, schemas.Boolean, d.choices.Pending
 	test := func(text string) float64 {
 		var x [1]float64
 		if schemas.FromText(&c, text, x[:]) != nil {
@@ -141,7 +144,8 @@ func errSingleValue(value string) error {
 func (d *drafter) asElapsedLabel(p *profile) error {
 	when := d.timeColumn()
 	if p.column.Kind != schemas.Time || p.clock {
-		return errors.New("--since requires a label whose values are dates")
+		return errors.New("--since requires a label whose values are dates; name any other " +
+			"value with --pending VALUE")
 	}
 	offsets := d.offsetsFrom(p, when)
 	switch {
@@ -227,5 +231,8 @@ func (c *collection) derivesLabel(label *sharedColumn, positive string) bool {
 		return label.every((*profile).isDates) ||
 			label.every(func(p *profile) bool { return !p.durations.rejected })
 	}
-	return len(words) > 2 || strings.Contains(positive, ",") && !words[strings.ToLower(positive)]
+	return len(words) > 2 || !slices.ContainsFunc(label.in, (*profile).isBoolean) &&
+		slices.ContainsFunc(label.in,
+			func(p *profile) bool { return len(p.nonNullWords()) == 2 && p.isStatus() }) ||
+		strings.Contains(positive, ",") && !words[strings.ToLower(positive)]
 }

@@ -31,6 +31,9 @@ type profile struct {
 	durations    durationRange
 	candidates   []candidate // the column kinds that the values might have
 
+	// The label's profile omits the values in `pending`. seenPending lists those that occurred.
+	pending, seenPending []string
+
 	checks   validate.Column
 	warnings []validate.Warning // warnings from the file reader
 	line     *int               // line number of the current row
@@ -159,6 +162,12 @@ func (p *profile) observe(text string) error {
 		return fmt.Errorf("%s: %w", schemas.Quoted(text), validate.ErrEncoding)
 	}
 	text = schemas.Composed(text)
+	if schemas.Lists(p.pending, text) {
+		if !schemas.Lists(p.seenPending, text) {
+			p.seenPending = append(p.seenPending, text)
+		}
+		return nil
+	}
 	p.cell = text
 	if p.recorded != nil {
 		p.recorded.add(*p.row, text)

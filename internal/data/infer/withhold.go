@@ -20,6 +20,9 @@ func (c *collection) withhold(all *drafter, out *Draft) error {
 		if column.Owner {
 			owner = column.Name
 		}
+		if column.Name == s.Label && column.OneOf != nil {
+			lists = append(lists, c.column(column.Name).all)
+		}
 		if len(column.Categories) == 0 || column.Part != "" {
 			continue
 		}
@@ -52,6 +55,10 @@ func (c *collection) withhold(all *drafter, out *Draft) error {
 func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounter) {
 	s := out.Schema
 	column, label := &s.Columns[schemas.ColumnIndex(s, p.name)], p.name == s.Label
+	if column.OneOf != nil {
+		listNegatives(out, p, counter)
+		return
+	}
 	var listed, withheld []string
 	covered, counts := 0, p.counts()
 	for _, value := range column.Categories {

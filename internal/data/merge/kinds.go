@@ -19,6 +19,7 @@ func broaden(c *schemas.Column, to schemas.Column, label bool) bool {
 			return false
 		}
 		to.Min, to.Max = c.Min/float64(unit/from), c.Max/float64(unit/from)
+	case c.Kind == schemas.Boolean && !schemas.IsDerived(c) && to.NoneOf != nil: // it reads yes and no
 	case schemas.IsDerived(c), c.Part != "", !c.Feature(), !to.Feature():
 		return false
 	case c.Kind == schemas.Boolean && number:
@@ -51,5 +52,6 @@ func mixesNumbersAndWords(values []string) bool {
 // redefine gives c another definition, but keeps its names and its treatment of empty cells.
 func redefine(c *schemas.Column, to schemas.Column) {
 	to.Name, to.Aliases, to.Required, to.Inherit = c.Name, c.Aliases, c.Required, c.Inherit
+	to.Pending = c.Pending
 	*c = to
 }

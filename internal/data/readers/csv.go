@@ -46,6 +46,9 @@ func StreamBaskets(how CSV) CSV { return CSV(parse.StreamBaskets(parse.Config(ho
 // KeepWaiting returns options that deliver unlabelled rows; see [parse.KeepWaiting].
 func KeepWaiting(how CSV) CSV { return CSV(parse.KeepWaiting(parse.Config(how))) }
 
+// KeepPending returns the options of a table; see [parse.KeepPending].
+func KeepPending(how CSV) CSV { return CSV(parse.KeepPending(parse.Config(how))) }
+
 // ForHistory returns the options for a caller that uses datasets.FileHistory. If s has history
 // features, the file may lack them, and rows that wait for their label are delivered too.
 func ForHistory(how CSV, s *schemas.Schema) CSV {

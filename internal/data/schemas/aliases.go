@@ -8,10 +8,10 @@ import (
 )
 
 // WithoutGrowth returns a copy of s without Grow, FoldWidth, TestSplit, NoCustomers,
-// LogPredictions, Shareable and aliases. These settings apply only to tables, and older versions of
-// choir cannot parse them. If s uses none of them, the result is s itself.
+// LogPredictions, ReplaceGroups, Shareable, NoneOf, Pending and aliases. These settings apply only
+// to tables, and older versions cannot parse them. If s uses none of them, the result is s itself.
 func WithoutGrowth(s *Schema) *Schema {
-	tableOnly := func(c Column) bool { return c.Aliases != nil || c.Shareable }
+	tableOnly := func(c Column) bool { return c.Aliases != nil || c.Shareable || HasPending(&c) }
 	if !s.Grow && !s.FoldWidth && !s.TestSplit && !s.NoCustomers && !s.LogPredictions &&
 		!s.ReplaceGroups && !slices.ContainsFunc(s.Columns, tableOnly) {
 		return s
@@ -21,6 +21,7 @@ func WithoutGrowth(s *Schema) *Schema {
 	out.LogPredictions, out.ReplaceGroups, out.Columns = false, false, slices.Clone(s.Columns)
 	for i := range out.Columns {
 		out.Columns[i].Aliases, out.Columns[i].Shareable = nil, false
+		out.Columns[i].NoneOf, out.Columns[i].Pending = nil, nil
 	}
 	return &out
 }
@@ -32,11 +33,15 @@ type files struct {
 	grow, foldWidth bool
 	aliases         map[string][]string // keyed by column name
 	ignore          []string            // the aliases of the removed key columns
+	label           Column              // for its NoneOf and Pending
 }
 
 func filesOf(s *Schema) *files {
 	f := &files{grow: s.Grow, foldWidth: s.FoldWidth, aliases: map[string][]string{}}
 	for i := range s.Columns {
+		if s.Columns[i].Name == s.Label {
+			f.label = s.Columns[i]
+		}
 		if c := &s.Columns[i]; IsOnlyKey(c) {
 			f.ignore = append(f.ignore, c.Aliases...)
 		} else {
@@ -47,8 +52,8 @@ func filesOf(s *Schema) *files {
 }
 
 // ForFiles returns a copy of a job's schema that can read the table's files. It restores the Grow
-// setting and the aliases, which [Schema.WithoutKeys] removed. It returns nil if there is nothing
-// to restore.
+// setting, the aliases and the label's lists, which [Schema.WithoutKeys] removed. It returns nil if
+// there is nothing to restore.
 func ForFiles(s *Schema) *Schema {
 	if s.files == nil {
 		return nil
@@ -58,6 +63,9 @@ func ForFiles(s *Schema) *Schema {
 	out.FoldWidth, out.Ignore = s.files.foldWidth, slices.Concat(s.Ignore, s.files.ignore)
 	for i := range out.Columns {
 		out.Columns[i].Aliases = s.files.aliases[out.Columns[i].Name]
+		if c := &out.Columns[i]; c.Name == s.files.label.Name {
+			c.NoneOf, c.Pending = s.files.label.NoneOf, s.files.label.Pending
+		}
 	}
 	return &out
 }

@@ -81,21 +81,27 @@ func (c *Column) Covers(older *Column) bool {
 		// Min ≥ 0.
 		grown.LongTail = older.LongTail && c.Min >= 0
 	}
-	return slices.Equal(c.Categories, grown.Categories) &&
-		reflect.DeepEqual(essence(*c), essence(grown))
+	return slices.Equal(c.Categories, grown.Categories) && sameEssence(*c, grown)
 }
 
 // same reports whether two columns are equal, ignoring Key and what essence removes.
 func (c *Column) same(other *Column) bool {
-	a, b := essence(*c), essence(*other)
+	a, b := *c, *other
 	a.Key = b.Key
-	return slices.Equal(c.Categories, other.Categories) && reflect.DeepEqual(a, b)
+	return slices.Equal(c.Categories, other.Categories) && sameEssence(a, b)
+}
+
+func sameEssence(a, b Column) bool {
+	if sameQuestion(&a, &b) {
+		a.OneOf = b.OneOf
+	}
+	return reflect.DeepEqual(essence(a), essence(b))
 }
 
 // essence returns the column without its categories and without the settings that only affect how
 // files are read, how rows are split, or which values may be proposed.
 func essence(c Column) Column {
-	c.Categories, c.Aliases, c.Zone = nil, nil, ""
+	c.Categories, c.Aliases, c.Zone, c.NoneOf, c.Pending = nil, nil, "", nil, nil
 	c.Group, c.Entity, c.Inherit, c.Shareable = false, false, false, false
 	if c.Cancelled { // each shop may have its own words for a cancellation
 		c.OneOf, c.Filled = nil, false

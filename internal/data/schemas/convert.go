@@ -2,7 +2,6 @@ package schemas
 
 import (
 	"math"
-	"reflect"
 	"slices"
 
 	"choir.example/internal/data/textvalue"
@@ -74,7 +73,6 @@ func (c *Column) Alike(other *Column) bool {
 		return true
 	}
 	meaning := func(c Column) Column {
-		c = essence(c)
 		c.Required, c.LongTail, c.Key, c.Open, c.Length = false, false, false, false, 0
 		c.Remarks = false
 		// Ignore the column's range, unless it holds hashed ids. Their hash values depend on the
@@ -84,7 +82,7 @@ func (c *Column) Alike(other *Column) bool {
 		}
 		return c
 	}
-	return c.named() == other.named() && reflect.DeepEqual(meaning(*c), meaning(*other))
+	return c.named() == other.named() && sameEssence(meaning(*c), meaning(*other))
 }
 
 // valuesOf returns the number that encodes each of the given categories or string ids in this

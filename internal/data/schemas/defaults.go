@@ -23,6 +23,8 @@ func (s *Schema) Complete() {
 		composeAll(c.Aliases)
 		c.Since = Composed(c.Since)
 		composeAll(c.OneOf)
+		composeAll(c.NoneOf)
+		composeAll(c.Pending)
 		c.complete()
 	}
 	s.completeHistory()

@@ -18,7 +18,7 @@ func IsDerived(c *Column) bool { return c.isCondition() || c.Duration != "" }
 
 // SameDerivation reports whether two columns convert their cells in the same way.
 func SameDerivation(a, b *Column) bool {
-	return slices.Equal(a.OneOf, b.OneOf) && a.Filled == b.Filled && a.Duration == b.Duration &&
+	return sameQuestion(a, b) && a.Filled == b.Filled && a.Duration == b.Duration &&
 		a.Since == b.Since
 }
 
@@ -36,8 +36,7 @@ func IsEmptyCell(c *Column, text string) bool {
 	case text == "", IsPending(c, text), c.Remarks && IsRemark(text):
 		return true
 	case c.OneOf != nil:
-		// "None" is an answer, such as the reason for a return that did not happen.
-		return IsMissingWord(text) && !strings.EqualFold(text, "none") && !IsOneOf(c, text)
+		return isEmptyStatus(text) && !Declares(c, text)
 	case IsDerived(c):
 		return IsBlank(text)
 	}
@@ -52,15 +51,13 @@ func IsBlank(text string) bool {
 }
 
 // IsOneOf reports whether c.OneOf lists a value, regardless of case, spacing and letter width.
-func IsOneOf(c *Column, text string) bool { return lists(c.OneOf, text) }
+func IsOneOf(c *Column, text string) bool { return Lists(c.OneOf, text) }
 
-// IsPending reports whether a trimmed cell of a label says that the outcome is not known yet.
-func IsPending(c *Column, text string) bool {
-	return c.Pending != nil && lists(c.Pending, text) ||
-		c.NoneOf != nil && !lists(c.NoneOf, text) && !lists(c.OneOf, text)
-}
-
-func lists(values []string, text string) bool {
+// Lists reports whether a list has a value, regardless of case, spacing and letter width.
+func Lists(values []string, text string) bool {
+	if len(values) == 0 {
+		return false
+	}
 	if slices.Contains(values, text) {
 		return true
 	}
@@ -69,20 +66,26 @@ func lists(values []string, text string) bool {
 	return slices.ContainsFunc(values, func(word string) bool { return folded(word) == text })
 }
 
-// listsBooleans reports whether c.OneOf lists true or false. Both words are then raw cells, and
+// listsBooleans reports whether c lists true or false. Both words are then raw cells, and
 // cannot stand for the column's result.
-func (c *Column) listsBooleans() bool { return IsOneOf(c, "true") || IsOneOf(c, "false") }
+func (c *Column) listsBooleans() bool { return Declares(c, "true") || Declares(c, "false") }
 
 // parseDerived converts a trimmed cell. The dates of a column with Since also need the row's time,
 // so Elapsed must have replaced them.
 func (c *Column) parseDerived(text string) (float64, error) {
 	switch empty := IsEmptyCell(c, text); {
-	case c.Filled:
+	case c.Filled && !IsPending(c, text):
 		return oneIf(!empty && !isFalseOrZero(text)), nil
 	case empty:
 		return c.missing()
+	case slices.Contains(c.NoneOf, text):
+		return 0, nil
+	case IsOneOf(c, text):
+		return 1, nil
+	case c.OneOf != nil && c.isResult(text):
+		return parseBoolean(text)
 	case c.OneOf != nil:
-		return oneIf(IsOneOf(c, text) || strings.EqualFold(text, "true") && !c.listsBooleans()), nil
+		return 0, nil
 	}
 	var x float64
 	if isNumber(text, &x) {
@@ -122,6 +125,8 @@ func (c *Column) conditionText(value bool) string {
 		return strings.ToUpper(strconv.FormatBool(value))
 	case value:
 		return c.OneOf[0]
+	case c.NoneOf != nil:
+		return c.NoneOf[0]
 	}
 	text := "other"
 	for IsOneOf(c, text) {
@@ -213,8 +218,15 @@ func (s *Schema) elapsedValues(c *Column, v *Values, rows []Row, unseen Unseen) 
 // replaces a date by the elapsed time, and rejects an outcome that would silently be misread.
 func InRow(s *Schema, k int, row Row, v any) (any, error) {
 	c := &s.Columns[k]
-	if c.Name == s.Label && c.OneOf != nil {
-		return v, c.checkOutcome((&Values{Mixed: []any{v}}).text(0))
+	if c.Name == s.Label && (c.OneOf != nil || HasPending(c)) {
+		text := Composed(strings.TrimSpace((&Values{Mixed: []any{v}}).text(0)))
+		if IsPending(c, text) {
+			return nil, fmt.Errorf("%s counts as pending in the table's schema; report the outcome once "+
+				"it is known", Quoted(text))
+		}
+		if c.OneOf != nil && c.NoneOf == nil {
+			return v, c.checkOutcome(text)
+		}
 	}
 	if c.Since == "" {
 		return v, nil

@@ -13,13 +13,24 @@ type Maturity struct {
 	delay       int64 // in seconds
 }
 
-// NewMaturity returns the Maturity of a valid schema, or nil if it has no label delay.
+// NewMaturity returns the Maturity of a valid schema, or nil if no row can wait for its outcome.
+// With pending values but no delay, every label is mature.
 func NewMaturity(s *Schema) *Maturity {
-	if s.LabelDelay == "" {
+	if !s.keepsOpenRows() {
 		return nil
+	}
+	if s.LabelDelay == "" {
+		return &Maturity{time: -1, label: s.labelPlace()}
 	}
 	return &Maturity{s.timePlace(), s.labelPlace(), int64(LabelDelay(s) / time.Second)}
 }
+
+func (s *Schema) keepsOpenRows() bool {
+	return s.LabelDelay != "" || HasPending(&s.Columns[s.label()])
+}
+
+// Delayed reports whether the schema has a label delay.
+func (m *Maturity) Delayed() bool { return m.time >= 0 }
 
 // timePlace returns the offset of the time column, which the schema must have.
 func (s *Schema) timePlace() int {
@@ -31,6 +42,9 @@ func (m *Maturity) Labelled(row Row) bool { return !math.IsNaN(row[m.label]) }
 
 // Due returns when the row's delay ends, or math.MaxInt64 if the row has no time.
 func (m *Maturity) Due(row Row) int64 {
+	if !m.Delayed() {
+		return math.MinInt64
+	}
 	at := StoredTime(row[m.time])
 	if at.IsZero() {
 		return math.MaxInt64
@@ -83,6 +97,6 @@ func Immature[T any](s *Schema, file []T, timeOf func(T) float64) func(T) bool {
 	return func(r T) bool { return m.Due(Row{timeOf(r)}) > newest }
 }
 
-// CheckStored is like Schema.Check, for a row of a table. If the schema has a label delay, the row
-// may lack its label.
-func CheckStored(s *Schema, r Row) error { return s.check(r, s.LabelDelay == "") }
+// CheckStored is like Schema.Check, for a row of a table. If the schema has a label delay or pending
+// values, the row may lack its label.
+func CheckStored(s *Schema, r Row) error { return s.check(r, !s.keepsOpenRows()) }

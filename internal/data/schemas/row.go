@@ -13,7 +13,7 @@ import (
 //
 // Most columns have one value: a number, an id, the index of a category, 0 or 1 for a boolean, or
 // seconds for a time. NaN means that the value is missing. In a stored row, the label is missing
-// only if the schema has a label delay.
+// only if the schema has a label delay or pending values.
 //
 // Other columns have several values:
 //

@@ -134,7 +134,8 @@ type Column struct {
 	// NoneOf lists the values that make a label with OneOf false. Any value that neither lists is then
 	// pending: its outcome is not known yet.
 	NoneOf []string `json:"noneOf,omitempty"`
-	// Pending lists the values of a label that mean that the outcome is not known yet.
+	// Pending lists the values of a label that mean that the outcome is not known yet. Neither it nor
+	// NoneOf is part of a job's schema.
 	Pending []string `json:"pending,omitempty"`
 	// Filled makes a boolean column true if its cell has a value, and false if it is empty.
 	Filled bool `json:"filled,omitempty"`
@@ -707,7 +708,7 @@ func (c *Column) parse(text string) (float64, error) {
 	if IsDerived(c) {
 		return c.parseDerived(text)
 	}
-	if text == "" || c.Remarks && IsRemark(text) {
+	if text == "" || c.Remarks && IsRemark(text) || c.Pending != nil && IsPending(c, text) {
 		return c.missing()
 	}
 	switch c.Kind {

@@ -14,13 +14,17 @@ import (
 // MaxBytes limits the encoded settings, which are part of a Raft log entry.
 const MaxBytes = 16 << 10
 
-// Settings is what schemas.Schema.WithoutKeys removes. It contains no values from rows.
+// Settings is what schemas.Schema.WithoutKeys removes. Its only values from rows are statuses.
 type Settings struct {
 	Grow      bool `json:"grow,omitempty"`
 	FoldWidth bool `json:"foldWidth,omitempty"`
 	TestSplit bool `json:"testSplit,omitempty"`
 	// LogPredictions is only for invitations, whose terms disclose it. Nodes ignore it in an offer.
 	LogPredictions bool `json:"logPredictions,omitempty"`
+	ReplaceGroups  bool `json:"replaceGroups,omitempty"`
+	// NoneOf and Pending are those of the label.
+	NoneOf  []string `json:"noneOf,omitempty"`
+	Pending []string `json:"pending,omitempty"`
 	// Omitted holds the key columns that the job's schema lacks entirely.
 	Omitted []schemas.Column `json:"omitted,omitempty"`
 	// Key, Shareable and Aliases describe the other columns, by name.
@@ -37,7 +41,9 @@ type Settings struct {
 // Of returns the settings of a table's schema.
 func Of(table *schemas.Schema) Settings {
 	s := Settings{Grow: table.Grow, FoldWidth: table.FoldWidth, TestSplit: table.TestSplit,
-		LogPredictions: table.LogPredictions, Aliases: map[string][]string{}}
+		LogPredictions: table.LogPredictions, ReplaceGroups: table.ReplaceGroups,
+		NoneOf: table.LabelColumn().NoneOf, Pending: table.LabelColumn().Pending,
+		Aliases: map[string][]string{}}
 	for _, c := range table.Columns {
 		if schemas.IsOnlyKey(&c) {
 			s.Omitted = append(s.Omitted, c)
@@ -87,6 +93,9 @@ func (s Settings) Table(job *schemas.Schema) (*schemas.Schema, error) {
 		c.Aliases, c.Digest, c.Dim = s.Aliases[c.Name], "", 0
 	}
 	table.LogPredictions = s.LogPredictions && table.Keyed()
+	table.ReplaceGroups = s.ReplaceGroups
+	label := table.LabelColumn()
+	label.NoneOf, label.Pending = s.NoneOf, s.Pending
 	return schemas.ParseSchema(table.Encode())
 }
 

@@ -40,7 +40,7 @@ type Reader struct {
 	values   int // number of values per row
 	gathers  bool
 	history  *historycache.Lookup // nil without history features
-	maturity *schemas.Maturity    // of the table's schema; nil without a label delay
+	maturity *schemas.Maturity    // of the table's schema; nil if no row can wait
 	maxBytes int64                // memory limit for rows and examples
 	cache    *tableCache
 	// shared is true if the pool keeps this reader's cache for later rounds.

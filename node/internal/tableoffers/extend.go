@@ -84,6 +84,10 @@ func addSettings(c *schemas.Column, offered schemas.Column) {
 	}
 	c.Key, c.Group = c.Key || offered.Key, c.Group || offered.Group
 	c.Inherit, c.Entity = c.Inherit || offered.Inherit, c.Entity || offered.Entity
+	if c.NoneOf == nil { // the table reads every other value as false
+		offered.NoneOf = nil
+	}
+	schemas.AddStatuses(c, &offered)
 	if offered.KeepsText() && !c.KeepsText() {
 		c.Keep = true
 	}
@@ -123,6 +127,9 @@ func describe(was, now *schemas.Schema) (lines []string) {
 	}
 	if now.SplitBy != was.SplitBy {
 		lines = append(lines, "splitBy: new rows share their split within periods of "+now.SplitBy)
+	}
+	if now.ReplaceGroups && !was.ReplaceGroups {
+		lines = append(lines, "replaceGroups: a file replaces the stored rows of its groups")
 	}
 	if now.TestSplit && !was.TestSplit {
 		lines = append(lines, "testSplit: imports reserve some rows for choir node compare")

@@ -92,8 +92,8 @@ var hints = []struct {
 	{validate.ErrMissingWord,
 		"list the words that mean a missing value, such as --missing NA,NULL"},
 	{validate.ErrLabelWords, "specify the label value that means true, such as --positive ja. If a " +
-		"value means that the outcome is not known yet, declare that value as missing instead, such as " +
-		"--missing open"},
+		"value means that the outcome is not known yet, draft with --pending VALUE, or add " +
+		"pending: [VALUE] to the label in the schema"},
 	{validate.ErrEncoding, "save the file as UTF-8: in a spreadsheet, choose CSV UTF-8 or .xlsx, or " +
 		"convert the file with iconv. If the error names an encoding, you can use --encoding " +
 		"NAME instead"},

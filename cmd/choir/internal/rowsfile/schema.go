@@ -60,6 +60,10 @@ func ColumnValues(c *schemas.Column) string {
 		plain.Aliases = nil
 		return strings.TrimPrefix(ColumnValues(&plain)+"; also named "+strings.Join(c.Aliases, ", "),
 			"; ")
+	case c.Pending != nil:
+		plain := *c
+		plain.Pending = nil
+		return strings.TrimPrefix(ColumnValues(&plain)+"; pending: "+schemas.QuotedList(c.Pending), "; ")
 	case c.Inherit:
 		plain := *c
 		plain.Inherit = false
@@ -78,6 +82,8 @@ func ColumnValues(c *schemas.Column) string {
 		return strings.TrimPrefix(schemas.Derivation(c)+"; marks cancelled rows", "; ")
 	case c.Duration != "":
 		return fmt.Sprintf("%s, %v to %v", schemas.Derivation(c), c.Min, c.Max)
+	case c.NoneOf != nil:
+		return schemas.Derivation(c) + "; false if one of " + schemas.QuotedList(c.NoneOf)
 	case schemas.IsDerived(c):
 		return schemas.Derivation(c)
 	case c.Kind == schemas.Key:

@@ -3,11 +3,14 @@ package tableimport
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
+	"strings"
 
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/tablespec"
 	"choir.example/node"
 )
 
@@ -58,7 +61,15 @@ func (d dryRunData) Schema(ctx context.Context) (*schemas.Schema, error) {
 func (d dryRunData) Import(
 	ctx context.Context, file io.Reader, src node.Source,
 ) (node.Imported, error) {
-	return cmp.Or(d.pending.to, d.Data).DryRun(ctx, d.pending.schema, file, nil, src)
+	to, schema := cmp.Or(d.pending.to, d.Data), d.pending.schema
+	if schema != nil {
+		// An empty file shows whether the node is too old for the schema; see sendSchema.
+		_, err := to.DryRun(ctx, schema, strings.NewReader(""), nil, node.Source{Name: src.Name})
+		if errors.Is(err, schemas.ErrUnknownField) {
+			tablespec.CutOptional(schema)
+		}
+	}
+	return to.DryRun(ctx, schema, file, nil, src)
 }
 
 func (d dryRunData) ImportIDX(

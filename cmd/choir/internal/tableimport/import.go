@@ -312,6 +312,10 @@ func (c *Command) load(
 			"a new export, the other rows will be duplicated; to prevent this, set key: true on the "+
 			"column that identifies a row")
 	}
+	if got.TableWaiting > 0 && schema.LabelDelay == "" && !schema.Keyed() && !schema.ReplaceGroups {
+		fmt.Fprintln(t.Err, "note: a later export cannot update the pending rows; set key: true on the "+
+			"column that identifies a row")
+	}
 	if got.Overlap != "" {
 		fmt.Fprintln(t.Err, "warning:", got.Overlap)
 	}

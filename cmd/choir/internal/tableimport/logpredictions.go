@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/tablespec"
 )
+
+const keptSetting = "note: the table keeps %s: %v; to change that, run choir data schema FILE\n"
 
 // keepLogSetting returns schema with the table's LogPredictions setting (`logs`). A routine import
 // or a new invitation must neither start a prediction log nor delete one.
@@ -25,22 +29,23 @@ func keepLogSetting(
 		}
 		schema, _ = schema.Join(declared)
 	}
-	fmt.Fprintf(w, "note: the table keeps logPredictions: %v; to change that, run choir data schema "+
-		"FILE\n", logs)
+	fmt.Fprintf(w, keptSetting, "logPredictions", logs)
 	schema.LogPredictions = logs && schema.Keyed()
 	return schema, nil
 }
 
-// sendSchema sets a table's schema. If the node is too old for a prediction log, it clears
-// schema.LogPredictions, which drafts set by default.
+// sendSchema sets a table's schema. If the node is too old for it, it removes the optional keys.
 func sendSchema(ctx context.Context, w io.Writer, h localnode.Data, schema *schemas.Schema) error {
 	err := h.SetSchema(ctx, schema)
-	if !schema.LogPredictions || !errors.Is(err, schemas.ErrUnknownField) {
+	if !errors.Is(err, schemas.ErrUnknownField) {
 		return err
 	}
-	fmt.Fprintln(w, "note: the running node is too old for logPredictions; to turn the log on, "+
-		"upgrade the node and run choir data schema FILE")
-	schema.LogPredictions = false
+	keys := tablespec.CutOptional(schema).Keys()
+	if keys == nil {
+		return err
+	}
+	fmt.Fprintf(w, "note: the running node is too old for %s; upgrade it and run choir data schema "+
+		"FILE\n", strings.Join(keys, " and "))
 	return h.SetSchema(ctx, schema)
 }
 

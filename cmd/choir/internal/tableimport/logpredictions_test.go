@@ -12,16 +12,17 @@ import (
 type nodeWithoutLog struct{ localnode.Data }
 
 func (nodeWithoutLog) SetSchema(_ context.Context, s *schemas.Schema) error {
-	if s.LogPredictions {
+	if s.LogPredictions || s.ReplaceGroups || s.Columns[0].NoneOf != nil {
 		return schemas.ErrUnknownField
 	}
 	return nil
 }
 
-func TestAnOlderNodeGetsADraftWithoutTheLog(t *testing.T) {
+func TestAnOlderNodeGetsADraftWithoutOptionalKeys(t *testing.T) {
 	var said strings.Builder
-	err := sendSchema(t.Context(), &said, nodeWithoutLog{}, &schemas.Schema{LogPredictions: true})
-	if err != nil || !strings.Contains(said.String(), "too old") {
+	err := sendSchema(t.Context(), &said, nodeWithoutLog{}, &schemas.Schema{LogPredictions: true,
+		ReplaceGroups: true, Label: "s", Columns: []schemas.Column{{Name: "s", NoneOf: []string{"a"}}}})
+	if err != nil || !strings.Contains(said.String(), "logPredictions and noneOf and replaceGroups") {
 		t.Errorf("%v, %q", err, &said)
 	}
 }

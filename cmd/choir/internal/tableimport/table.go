@@ -21,7 +21,7 @@ type TableFlag struct {
 	Table string `help:"The table to use. Required if the node has several tables, unless a schema or an imported file's columns identify it." placeholder:"NAME"`
 
 	// OwnSchema lets a schema that only widens a table also mark its existing columns as shareable,
-	// and turn its prediction log on or off.
+	// and change logPredictions and replaceGroups.
 	OwnSchema bool `kong:"-"`
 }
 
@@ -109,6 +109,10 @@ func (f TableFlag) setSchema(
 		}
 		if err != nil {
 			return nil, err
+		}
+		if widen && !f.OwnSchema && schema.ReplaceGroups != held.ReplaceGroups {
+			fmt.Fprintf(t.Err, keptSetting, "replaceGroups", held.ReplaceGroups)
+			schema.ReplaceGroups = held.ReplaceGroups
 		}
 	}
 	schema = zoneFor(t.Err, all, name, schema)

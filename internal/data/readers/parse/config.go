@@ -65,8 +65,8 @@ type Config struct {
 	// Unlabelled allows rows without a label, and files without the label column. A missing label
 	// is NaN.
 	Unlabelled bool `json:"-"`
-	// keepWaiting is set by KeepWaiting.
-	keepWaiting bool
+	// keepWaiting and keepPending are set by KeepWaiting and KeepPending.
+	keepWaiting, keepPending bool
 	// streamBaskets is set by StreamBaskets.
 	streamBaskets bool
 	// Batch means that the input is a small batch of JSON events rather than a full export. In such
@@ -133,6 +133,13 @@ var separators = []rune{',', ';', '\t', '|'}
 
 // SetImageDir allows rows to refer to image files by their paths in dir.
 func (c *Config) SetImageDir(dir fs.FS) { c.images = dir }
+
+// KeepPending is like KeepWaiting, and also delivers the rows with a pending label, as a table
+// stores them. Skipped.NoOutcome does not count those.
+func KeepPending(c Config) Config {
+	c.keepPending = true
+	return KeepWaiting(c)
+}
 
 // KeepWaiting returns options that deliver the rows without a label, if the schema has a label
 // delay. Skipped.NoOutcome counts them, and their label is NaN. Unlike Config.Unlabelled, the

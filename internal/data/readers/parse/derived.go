@@ -1,6 +1,7 @@
 package parse
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -94,7 +95,7 @@ func (f *rowReader) setAbsent(row schemas.Row, k int) error {
 // returns an error if Config.Positive contradicts the schema.
 func (f *rowReader) useDerivedLabel() error {
 	c, fields := &f.schema.Columns[f.label], &f.fields
-	if !schemas.IsDerived(c) {
+	if !schemas.IsDerived(c) || schemas.IsOwnPositive(c, cmp.Or(fields.yes, fields.labels.yes)) {
 		return nil
 	}
 	positive := fields.yes
@@ -107,11 +108,12 @@ func (f *rowReader) useDerivedLabel() error {
 		"label %s does not match it; omit --positive", f.name, c.Name, schemas.Quoted(positive))
 }
 
-// sameValues reports whether c.OneOf lists exactly the given values.
+// sameValues reports whether c.OneOf lists exactly the given values. With NoneOf, it may have
+// gained others.
 func sameValues(c *schemas.Column, values []string) bool {
 	covers := func(list, words []string) bool {
 		return !slices.ContainsFunc(words,
 			func(word string) bool { return !schemas.IsOneOf(&schemas.Column{OneOf: list}, word) })
 	}
-	return covers(c.OneOf, values) && covers(values, c.OneOf)
+	return covers(c.OneOf, values) && (c.NoneOf != nil || covers(values, c.OneOf))
 }

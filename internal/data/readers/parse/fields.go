@@ -197,7 +197,7 @@ func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) e
 // text that column k expects.
 func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, error) {
 	switch c := &s.Columns[k]; {
-	case schemas.IsDerived(c) && utf8.ValidString(text):
+	case schemas.IsDerived(c) && utf8.ValidString(text) && !f.isOwnWord(c, text):
 		return f.normalizeDerived(c, k, text)
 	case text == "", c.Kind != schemas.Text && c.Kind != schemas.Category && !schemas.Named(c) &&
 		!IsDigit(text[0]) && schemas.IsMissingWord(text):

@@ -41,6 +41,7 @@ type rowReader struct {
 	// a marker such as NA, or is empty in a schema that sets Grow.
 	lacksOwner bool
 	lacksKey   string // the first key column that is empty in the current row; see finishRow
+	pending    pendingRows
 
 	ends     []endCell    // cells of the current row that are parsed last
 	inherits *inheritance // nil if no column inherits
@@ -53,6 +54,7 @@ func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
 		badRows: validate.BadRowLimit{Max: config.SkipBad, Handler: config.Bad},
 		fields:  newFieldParser(config, s),
 		checker: validate.NewChecker(s, config.Review, config.AsIs)}
+	f.pending.unlisted = map[string]int{}
 	f.inherits = newInheritance(s, &f.fields)
 	return f
 }
@@ -129,10 +131,15 @@ func (f *rowReader) readAll(
 // back otherwise.
 func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 	counts, g := err == nil, f.fields.config.Growth
-	if counts && f.allowsOpenRows() && !f.fields.config.Unlabelled &&
+	if counts && (f.allowsOpenRows() || f.pending.cell != "") && !f.fields.config.Unlabelled &&
 		math.IsNaN(row[f.places[f.label]]) {
-		f.skipped.NoOutcome++
-		counts = f.fields.config.keepWaiting && f.schema.LabelDelay != ""
+		f.pending.count(&f.schema.Columns[f.label])
+		if f.keepsPending() {
+			f.pending.kept++
+		} else {
+			f.skipped.NoOutcome++
+			counts = f.fields.config.keepWaiting && f.schema.LabelDelay != ""
+		}
 	}
 	if counts && f.lacksOwner {
 		f.skipped.NoOwner++
@@ -152,6 +159,11 @@ func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 // allowsOpenRows reports whether an empty label means that the outcome is not known yet. Otherwise
 // it is an error.
 func (f *rowReader) allowsOpenRows() bool { return f.schema.Grow || f.schema.LabelDelay != "" }
+
+// keepsPending reports whether the current row is pending, and is delivered nevertheless.
+func (f *rowReader) keepsPending() bool {
+	return f.pending.cell != "" && f.fields.config.keepPending
+}
 
 // rowInfo is the metadata that the caller receives with a row.
 type rowInfo struct {
@@ -180,7 +192,7 @@ func (f *rowReader) newRow() schemas.Row {
 		clear(*texts)
 	}
 	f.checker.NextRow()
-	f.ends, f.lacksKey = f.ends[:0], ""
+	f.ends, f.lacksKey, f.pending.cell = f.ends[:0], "", ""
 	row := make(schemas.Row, f.places[len(f.schema.Columns)])
 	if f.fields.config.Unlabelled {
 		row[f.places[f.label]] = math.NaN()
@@ -239,7 +251,7 @@ var (
 func (f *rowReader) finishRow(row schemas.Row) error {
 	err := f.setEnds(row)
 	// A row that is skipped for lack of a label needs no key.
-	if err == nil && f.lacksKey != "" && !math.IsNaN(row[f.places[f.label]]) {
+	if err == nil && f.lacksKey != "" && (f.keepsPending() || !math.IsNaN(row[f.places[f.label]])) {
 		return f.columnError(f.lacksKey, errNoKey)
 	}
 	return err
@@ -279,6 +291,10 @@ func (f *rowReader) countLabel(value float64, err error) error {
 func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	if k == f.label && f.fields.config.Unlabelled && strings.TrimSpace(text) == "" &&
 		!f.schema.Columns[k].Filled || f.fields.config.scoring.skips(k) {
+		return nil
+	}
+	if c := &f.schema.Columns[k]; schemas.HasPending(c) && f.fields.isPending(c, fieldText(text)) {
+		row[f.places[k]], f.pending.cell = math.NaN(), fieldText(text)
 		return nil
 	}
 	if f.schema.Columns[k].Since != "" {

@@ -17,7 +17,7 @@ import (
 func (f *rowReader) validateFile() (err error) {
 	config, w := &f.fields.config, &f.checker
 	r := w.Review()
-	r.Open = f.skipped.NoOutcome
+	r.Open = f.skipped.NoOutcome + f.pending.kept
 	var all []validate.Warning
 	for _, d := range f.table.Warnings() {
 		if k := f.columns[d.Field]; k >= 0 {
@@ -39,7 +39,7 @@ func (f *rowReader) validateFile() (err error) {
 	}
 	warnings, err := r.Decide(f.name, f.table.locate(all), config.AsIs)
 	f.skipped.Warnings = slices.Concat(f.skipped.Warnings, warnings, f.table.NoteWarnings(),
-		f.inherits.warnings(f.name))
+		f.inherits.warnings(f.name), f.pending.warnings(f.name, f.schema))
 	return err
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // LabelReport applies a table's label delay to the labels that one file, batch or feedback request
-// reports. Its methods do nothing if it is nil, as it is for a table without a label delay.
+// reports. Its methods do nothing if it is nil, as it is for a table in which no row can wait.
 //
 // A row has two states. Meta.Waiting says whether ordinary jobs skip it, and depends on how recent
 // the whole file is. Private jobs use the row once its Meta.Arrived is past the delay, which
@@ -23,7 +23,7 @@ type LabelReport struct {
 
 // NewLabelReport returns a report that is as recent as its arrival. For a file, lower AsOf.
 func NewLabelReport(schema *schemas.Schema) *LabelReport {
-	if schema == nil || schema.LabelDelay == "" {
+	if schema == nil || schemas.NewMaturity(schema) == nil {
 		return nil
 	}
 	return &LabelReport{Maturity: schemas.NewMaturity(schema), AsOf: math.MaxInt64}
@@ -35,7 +35,7 @@ func (r *LabelReport) Add(row schemas.Row, m *Meta) {
 		return
 	}
 	m.Waiting, m.Matured = !r.Mature(row, min(r.AsOf, m.Arrived)), 0
-	if !m.Waiting {
+	if !m.Waiting && r.Delayed() {
 		m.Matured = m.Arrived
 	}
 }
@@ -46,7 +46,7 @@ func (r *LabelReport) Repeat(row schemas.Row, m *Meta, now int64) (changed bool)
 	if r == nil || !m.Waiting || m.Hidden != 0 || !r.Mature(row, now) {
 		return false
 	}
-	if !r.Mature(row, m.Arrived) {
+	if !r.Mature(row, m.Arrived) || !r.Delayed() {
 		m.Arrived, changed = now, true
 	}
 	if r.Mature(row, r.AsOf) {

@@ -49,7 +49,7 @@ type upsert struct {
 	// replaces. It is nil if the rows come from a batch instead of a file.
 	changed changedValues
 	review  *validate.Review    // validation of the incoming rows; may be nil
-	report  *engine.LabelReport // nil without a label delay
+	report  *engine.LabelReport // nil if no row can wait
 
 	// The `corrections` field tracks replaced rows, so that a validation warning can be cleared
 	// once the rows that caused it are corrected. upsert.match initialises the field.
@@ -375,7 +375,7 @@ func (u *upsert) replace(newKeys bool) error {
 // mayHaveFilledTimes reports whether a block holds feedback under a label delay. Its times may be
 // those of the predictions, which an export rightly corrects.
 func (u *upsert) mayHaveFilledTimes(place uint64) bool {
-	if u.report == nil {
+	if u.report == nil || !u.report.Delayed() {
 		return false
 	}
 	id := u.tx.Block(place).ImportID

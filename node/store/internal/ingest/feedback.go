@@ -280,7 +280,7 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 		a.meta.Part = p.partOf(o.ID, a.row, i, known)
 		confirmed := i < len(known) && report.Repeat(a.row, &a.meta, now)
 		switch {
-		case i >= len(known) && report != nil:
+		case i >= len(known) && report != nil && report.Delayed():
 			added, a.meta.Arrived = append(added, a.row), now
 		case i >= len(known):
 			added = append(added, a.row)

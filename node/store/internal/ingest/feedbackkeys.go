@@ -24,7 +24,7 @@ type feedbackKeys struct {
 	labels map[keyindex.Key]float64
 	rows   engine.Rows // the last block read, including corrections
 
-	report *engine.LabelReport // nil without a label delay
+	report *engine.LabelReport // nil if no row can wait
 	now    int64               // when the feedback arrived
 }
 

@@ -108,6 +108,10 @@ func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schema
 func (im *Importer) successor(
 	held, given *schemas.Schema, record *table.Declared,
 ) (*schemas.Schema, error) {
+	given, err := keepStatuses(held, given)
+	if err != nil {
+		return nil, err
+	}
 	schema, older := given, held
 	if held.Grow || given.Grow || record != nil {
 		schema, older = given.Join(held)
@@ -122,6 +126,26 @@ func (im *Importer) successor(
 	schema.LabelDelay = cmp.Or(given.LabelDelay, held.LabelDelay)
 	schema.SplitBy = cmp.Or(given.SplitBy, held.SplitBy)
 	return schema.WithZone(cmp.Or(given.Zone(), held.Zone())), nil
+}
+
+// keepStatuses returns the given schema with the label's values that only the table lists, so that
+// an older schema file does not undo the owner's declarations.
+func keepStatuses(held, given *schemas.Schema) (*schemas.Schema, error) {
+	if held.Label != given.Label {
+		return given, nil
+	}
+	next := *given
+	next.Columns = slices.Clone(given.Columns)
+	was, label := held.LabelColumn(), next.LabelColumn()
+	schemas.AddStatuses(label, was)
+	// Without NoneOf, the table has stored every unlisted value as false.
+	flips := was.OneOf != nil && was.NoneOf == nil && label.NoneOf != nil &&
+		!slices.Equal(was.OneOf, label.OneOf)
+	if flips || schemas.HasPending(was) && !schemas.HasPending(label) {
+		return nil, fmt.Errorf("column %s: the new schema changes the meaning of stored labels; delete "+
+			"all imports first", label.Name)
+	}
+	return &next, nil
 }
 
 func stageSchema(tx *table.Tx, next *schemaChange) (err error) {

@@ -147,7 +147,7 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 		return add(line, row)
 	}
 	how = readers.StreamBaskets(how) // the table builds histories when it is read
-	read, err := in.src.Format.Read(in, in.src.Name, schema, readers.KeepWaiting(how), each)
+	read, err := in.src.Format.Read(in, in.src.Name, schema, readers.KeepPending(how), each)
 	if schema.LabelDelay != "" {
 		read.NoOutcome = 0 // these rows are stored, not skipped
 	}

@@ -24,7 +24,7 @@ func (t *Table) Complete(ctx context.Context, until time.Time) (matured int, err
 	}
 	defer tx.Abort()
 	report, now := engine.NewLabelReport(tx.Schema()), tx.Now().Unix()
-	if report == nil {
+	if report == nil || !report.Delayed() {
 		return 0, ErrNoLabelDelay
 	}
 	report.AsOf = until.Unix()

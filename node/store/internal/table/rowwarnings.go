@@ -48,7 +48,7 @@ func (t *Table) StuckLabels() []LabelWarning {
 
 func (t *Table) labelWarnings(sn *engine.Snapshot, onlyStuck bool) (all []LabelWarning) {
 	schema := sn.State().Schema
-	if schema == nil {
+	if schema == nil || schema.LabelDelay == "" {
 		return nil
 	}
 	warn := func(n int, stuck bool, text, fix string) {

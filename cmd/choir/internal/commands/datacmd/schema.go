@@ -155,6 +155,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if schemas.LogsPredictions(schema) {
 		fmt.Fprintln(t.Out, "logPredictions: true; the node keeps each key's first prediction")
 	}
+	if schema.ReplaceGroups && schemas.CanReplaceGroups(schema) {
+		fmt.Fprintln(t.Out, "replaceGroups: true; a file replaces the stored rows of its groups")
+	}
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+
 			"imported")

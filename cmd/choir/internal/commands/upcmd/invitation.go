@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/tablespec"
 	"choir.example/internal/usererr"
 )
 
@@ -32,9 +33,8 @@ type invitedJob struct {
 	Schema  string           `json:"schema"` // contents of the table's schema file
 	Dialect dialects.Dialect `json:"spelling"`
 	Terms   *terms           `json:"terms,omitempty"` // nil in invitations from earlier versions
-	// LogPredictions is a key of Schema. It is sent separately, because earlier versions would reject
-	// the schema.
-	LogPredictions bool `json:"log_predictions,omitempty"`
+	// These keys of Schema are sent separately, because earlier versions would reject the schema.
+	tablespec.Optional
 }
 
 func (inv invitation) jobs() []invitedJob {
@@ -47,25 +47,26 @@ func (j invitedJob) table() (*schemas.Schema, error) {
 	if err := yamlfile.Decode("the invitation's schema", []byte(j.Schema), s); err != nil {
 		return nil, err
 	}
+	j.AddTo(s)
 	s.Complete()
-	s.LogPredictions = s.LogPredictions || j.LogPredictions
 	return s, s.Validate()
 }
 
 // setTable stores the job's schema without its comments, which may quote values from rows.
 func (j *invitedJob) setTable(table schemas.Schema, devices bool) error {
-	j.LogPredictions = schemas.LogsPredictions(&table) && !devices
-	table.LogPredictions, table.NoCustomers = false, false
+	table.LogPredictions = schemas.LogsPredictions(&table) && !devices
+	table.ReplaceGroups, table.NoCustomers = table.ReplaceGroups && !devices, false
+	j.Optional = tablespec.CutOptional(&table)
 	text, err := rowsfile.SchemaText(&table)
 	j.Schema = string(text)
 	return err
 }
 
-// prepareSchema makes j.Schema the file that the node applies. It adds logPredictions, and removes
+// prepareSchema makes j.Schema the file that the node applies. It adds j.Optional, and removes
 // noCustomers, which only a table's owner may declare.
 func (j *invitedJob) prepareSchema() error {
 	table, err := j.table()
-	if err != nil || !table.NoCustomers && !j.LogPredictions {
+	if err != nil || !table.NoCustomers && j.Keys() == nil {
 		return err
 	}
 	table.NoCustomers = false

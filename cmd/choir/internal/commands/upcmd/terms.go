@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
@@ -53,6 +54,18 @@ func (t *terms) describeReleases(table *schemas.Schema) []string {
 		lines = append(lines, "a basket model shows the exact number of customers per item over all "+
 			"parties, and which items sell together",
 			"after an erasure, the counts that fall between two releases show what that customer bought")
+	}
+	return lines
+}
+
+// describeImports says which rows the job's table holds back or replaces.
+func describeImports(table *schemas.Schema) (lines []string) {
+	if label := table.LabelColumn(); schemas.HasPending(label) {
+		lines = append(lines, "rows with a pending label are stored, but do not train ("+
+			rowsfile.ColumnValues(label)+")")
+	}
+	if table.ReplaceGroups && schemas.CanReplaceGroups(table) {
+		lines = append(lines, "a file replaces the stored rows of its groups")
 	}
 	return lines
 }
@@ -145,6 +158,7 @@ type jobStatement struct {
 	Releases []string     `json:"releases"` // what other parties learn from releases
 
 	PredictionLog []string `json:"prediction_log,omitempty"`
+	Imports       []string `json:"imports,omitempty"`
 }
 
 // statement derives what the owner reads from what the node applies, so the two cannot differ.
@@ -157,7 +171,7 @@ func (inv invitation) statement() (statement, error) {
 		}
 		s := jobStatement{Job: j.Job, Label: table.Label, OtherColumns: []string{},
 			Shareable: []string{}, Derived: derivations(table), Releases: j.Terms.describeReleases(table)}
-		s.PredictionLog = j.describeLog(table)
+		s.PredictionLog, s.Imports = j.describeLog(table), describeImports(table)
 		if j.Terms != nil {
 			s.Purpose, s.MinimumCohort = j.Terms.Purpose, j.Terms.MinimumCohort
 			s.Protection = j.Terms.describeProtection()
@@ -197,6 +211,9 @@ func (s statement) String() string {
 		if len(j.Shareable) > 0 {
 			line("shareable", strings.Join(j.Shareable, ", ")+" (frequent new values are sent to the "+
 				"coordinators, and cannot be erased from their log)")
+		}
+		for _, text := range j.Imports {
+			line("imports", text)
 		}
 		for _, text := range j.PredictionLog {
 			line("prediction log", text)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/job/tablespec"
 	"choir.example/node"
 )
 
@@ -93,5 +94,34 @@ func TestTermsDiscloseThePredictionLog(t *testing.T) {
 		if err != nil || strings.Contains(inv.Schema, "logPredictions: true") == devices {
 			t.Errorf("devices %v: the node applies %s (%v)", devices, inv.Schema, err)
 		}
+	}
+}
+
+func TestInvitationsSendOptionalKeysSeparately(t *testing.T) {
+	table, err := invitedJob{Schema: `{name: t, unit: row, label: s, replaceGroups: true, columns: [
+		{name: id, group: true}, {name: gift, kind: boolean},
+		{name: s, oneOf: [lost], noneOf: [paid], pending: [open]}]}`}.table()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var j invitedJob
+	if err := j.setTable(*table, false); err != nil {
+		t.Fatal(err)
+	}
+	for key, want := range map[string]bool{"noneOf": false, "replaceGroups": false, "pending": true} {
+		if strings.Contains(j.Schema, key) != want {
+			t.Errorf("wrong about %s: %s", key, j.Schema)
+		}
+	}
+	if err := j.prepareSchema(); err != nil {
+		t.Fatal(err)
+	}
+	got, err := invitedJob{Schema: j.Schema}.table()
+	if err != nil || got.Digest() != table.Digest() || len(describeImports(got)) != 2 {
+		t.Errorf("the node applies %s, %v", j.Schema, err)
+	}
+	offered, err := tablespec.Of(table).Table(table.WithoutKeys())
+	if err != nil || offered.Digest() != table.Digest() {
+		t.Errorf("the job's settings give %v, %v", offered, err)
 	}
 }

@@ -1,0 +1,45 @@
+package tablespec
+
+import (
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Optional holds the keys that drafts set by default, but earlier versions reject. A table works
+// without them. A label's Pending is not among them: without it, open rows would count as false.
+type Optional struct {
+	LogPredictions bool     `json:"log_predictions,omitempty"`
+	ReplaceGroups  bool     `json:"replace_groups,omitempty"`
+	NoneOf         []string `json:"none_of,omitempty"`
+}
+
+// CutOptional removes the optional keys from a valid schema. Copies of the schema keep theirs.
+func CutOptional(s *schemas.Schema) Optional {
+	s.Columns = slices.Clone(s.Columns)
+	label := &s.Columns[schemas.LabelIndex(s)]
+	o := Optional{s.LogPredictions, s.ReplaceGroups, label.NoneOf}
+	s.LogPredictions, s.ReplaceGroups, label.NoneOf = false, false, nil
+	return o
+}
+
+// AddTo undoes CutOptional.
+func (o Optional) AddTo(s *schemas.Schema) {
+	s.LogPredictions = s.LogPredictions || o.LogPredictions
+	s.ReplaceGroups = s.ReplaceGroups || o.ReplaceGroups
+	if k := schemas.ColumnIndex(s, s.Label); k >= 0 && o.NoneOf != nil {
+		s.Columns[k].NoneOf = o.NoneOf
+	}
+}
+
+// Keys names the keys that are set.
+func (o Optional) Keys() (keys []string) {
+	for key, set := range map[string]bool{"logPredictions": o.LogPredictions,
+		"replaceGroups": o.ReplaceGroups, "noneOf": o.NoneOf != nil} {
+		if set {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
