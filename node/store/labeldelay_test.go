@@ -347,3 +347,17 @@ func TestLabelsAreStuckOnlyIfNewerRowsLackThem(t *testing.T) {
 		}
 	}
 }
+
+func TestPendingRowsWaitForTheirOutcome(t *testing.T) {
+	for _, delay := range []string{"", "30d"} {
+		r, schema := newReturns(t, delay, keyedID), returnsSchema(t, delay, keyedID)
+		label := schema.LabelColumn()
+		label.OneOf, label.NoneOf = []string{"lost"}, []string{"paid"}
+		r.ok(r.s.SetSchema(schema))
+		r.export(40, "1@0=lost 2@0=sent 3@0=sent 4@40=sent")
+		r.wantRows("1=1", "1=1", 3)
+		// Order 3 is never reported again, and does not become a negative.
+		r.export(99, "1@0=sent 2@0=paid 5@99=sent")
+		r.wantRows("1=1 2=0", "1=1 2=0", 3)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/config/nearest"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
@@ -177,4 +178,21 @@ func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err 
 		}
 	}
 	return warnings, nil
+}
+
+// unseenPending warns of the values of --pending that no file has.
+func (c *collection) unseenPending(label *sharedColumn) (warnings []string) {
+	for _, value := range c.choices.Pending {
+		if slices.ContainsFunc(label.in, func(p *profile) bool {
+			return schemas.Lists(p.seenPending, value) || p.hasWord(value) != ""
+		}) {
+			continue
+		}
+		text := fmt.Sprintf("column %s: no row has the --pending value %q", label.name, value)
+		if near := nearest.Word(value, label.in[0].nonNullWords()); near != "" {
+			text += fmt.Sprintf("; did you mean %q?", near)
+		}
+		warnings = append(warnings, text)
+	}
+	return warnings
 }

@@ -96,17 +96,8 @@ func (c *collection) outliersOf(
 			return ok
 		})
 	}
-	if p.hasFewValues() && (label || !names) {
-		words := p.nonNullWords()
-		if found == nil {
-			found = e.misfits(p, "yes or no", schemas.IsBoolean)
-		}
-		slices.SortStableFunc(words, func(a, b string) int { return p.words[b] - p.words[a] })
-		if found == nil && label && len(words) > 2 && p.words[words[2]] < minFrequency(e.rows) &&
-			s != nil {
-			found = e.misfits(p, schemas.Quoted(words[0])+" or "+schemas.Quoted(words[1]),
-				func(word string) bool { return word == words[0] || word == words[1] })
-		}
+	if found == nil && p.hasFewValues() && (label || !names) {
+		found = e.misfits(p, "yes or no", schemas.IsBoolean)
 	}
 	if found == nil || found.hasFrequentWord(column) ||
 		label && found.rows[p.hasWord(e.how.Positive)] != nil {

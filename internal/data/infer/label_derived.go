@@ -236,3 +236,10 @@ func (c *collection) derivesLabel(label *sharedColumn, positive string) bool {
 			func(p *profile) bool { return len(p.nonNullWords()) == 2 && p.isStatus() }) ||
 		strings.Contains(positive, ",") && !words[strings.ToLower(positive)]
 }
+
+// isStatus reports whether a label's values are words that a schema may list, and not yes and no.
+func (p *profile) isStatus() bool {
+	return !p.isBoolean() && !p.fits(schemas.Numeric) && p.personal == "" &&
+		!slices.ContainsFunc(p.nonNullWords(),
+			func(word string) bool { return !p.mayDisclose(word, p.words[word], MinDraftOwners, true) })
+}

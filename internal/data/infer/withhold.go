@@ -2,6 +2,7 @@ package infer
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"choir.example/internal/data/dialects"
@@ -99,6 +100,40 @@ func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounte
 		out.Warnings = append(out.Warnings, text)
 	} else {
 		out.Remarks = append(out.Remarks, text)
+	}
+}
+
+// listNegatives sets the label's NoneOf to the values that may leave their owner. It sets none
+// if they are too many for a status, or if that would leave many false rows pending.
+func listNegatives(out *Draft, p *profile, counter *supportCounter) {
+	const maxStatuses, rowsPerUnlisted = 50, 10
+	label := out.Schema.LabelColumn()
+	words := slices.DeleteFunc(slices.SortedFunc(maps.Keys(p.words), compareNatural),
+		func(word string) bool { return schemas.IsEmptyCell(label, word) || schemas.IsOneOf(label, word) })
+	var listed, withheld []string
+	for _, word := range words {
+		if len(listed) <= maxStatuses && !schemas.Lists(listed, word) && schemas.Readable(word) &&
+			(p.public || schemas.IsBoolean(word) ||
+				p.mayDisclose(word, counter.count(p, word), MinDraftOwners, true)) {
+			listed = append(listed, word)
+		}
+	}
+	rows, unlisted := 0, 0
+	for _, word := range words {
+		rows += p.words[word]
+		if !schemas.Lists(listed, word) {
+			withheld, unlisted = append(withheld, word), unlisted+p.words[word]
+		}
+	}
+	if len(listed) > maxStatuses || unlisted*rowsPerUnlisted > rows {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: its values are too many, rare or "+
+			"personal to list, so a new value will count as no; name open ones with --pending", p.name))
+		return
+	}
+	label.NoneOf = listed
+	if withheld != nil {
+		out.Warnings = append(out.Warnings, describeRare(p.name,
+			"the schema withholds, and so treats as pending,", counter.unit(), withheld))
 	}
 }
 

@@ -118,12 +118,6 @@ func TestATypoIsNoClass(t *testing.T) {
 		warned      string
 	}{
 		{"yes no no", "yse", schemas.Boolean, `FILE:9: column back: "yse" is not yes or no`},
-		{"sent kept kept", "snet", schemas.Boolean, `FILE:9: column back: "snet" is not "kept" or "sent"`},
-		{"low mid high", "hihg", schemas.Category,
-			`FILE:9: column back: the value "hihg" (1 row) is treated as a separate class`},
-		{"0 1", "11", schemas.Category,
-			`FILE:9: column back: the value "11" (1 row) is treated as a separate class`},
-		{"yes no open", "no", schemas.Category, "skip such rows with --missing open"},
 		{"yes no no", "", schemas.Boolean, "skipping rows with no value for back: 1 in FILE"},
 	} {
 		aloneAndBeside(t, file(cycle(c.words)), file(spoil(cycle(c.words), c.typo)),
@@ -132,12 +126,6 @@ func TestATypoIsNoClass(t *testing.T) {
 					t.Errorf("%+v:\n%s%s", c, d.Text, d.warned)
 				}
 			})
-	}
-	// A rare value is not reported if it is a class in another shop's file.
-	d, err := draftChain(t, Flags{}, "", file(cycle("low mid high")),
-		file(spoil(cycle("low mid"), "high")))
-	if err != nil || strings.Contains(d.warned, `"high"`) {
-		t.Errorf("%v: %s", err, d.warned)
 	}
 }
 
