@@ -109,7 +109,7 @@ func listNegatives(out *Draft, p *profile, counter *supportCounter) {
 	const maxStatuses, rowsPerUnlisted = 50, 10
 	label := out.Schema.LabelColumn()
 	words := slices.DeleteFunc(slices.SortedFunc(maps.Keys(p.words), compareNatural),
-		func(word string) bool { return schemas.IsEmptyCell(label, word) || schemas.IsOneOf(label, word) })
+		func(v string) bool { return schemas.IsEmptyCell(label, v) || schemas.IsOneOf(label, v) })
 	var listed, withheld []string
 	for _, word := range words {
 		if len(listed) <= maxStatuses && !schemas.Lists(listed, word) && schemas.Readable(word) &&

@@ -97,6 +97,6 @@ func Immature[T any](s *Schema, file []T, timeOf func(T) float64) func(T) bool {
 	return func(r T) bool { return m.Due(Row{timeOf(r)}) > newest }
 }
 
-// CheckStored is like Schema.Check, for a row of a table. If the schema has a label delay or pending
-// values, the row may lack its label.
+// CheckStored is like Schema.Check, for a row of a table. If the schema has a label delay or
+// pending values, the row may lack its label.
 func CheckStored(s *Schema, r Row) error { return s.check(r, !s.keepsOpenRows()) }
