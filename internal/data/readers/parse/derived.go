@@ -99,7 +99,7 @@ func (f *rowReader) useDerivedLabel() error {
 		return nil
 	}
 	positive := fields.yes
-	fields.config.Positive, fields.yes, fields.labels = "", "", labelWords{}
+	fields.config.Positive, fields.yes, fields.labels = "", "", labelWords{derived: true}
 	if positive == "" || sameValues(c, []string{positive}) ||
 		sameValues(c, strings.Split(positive, ",")) {
 		return nil

@@ -25,6 +25,7 @@ type labelWords struct {
 	// earlier imports.
 	standard int
 	conflict error
+	derived  bool // the schema reads the label, so the file says nothing about the saved words
 }
 
 // matchCase returns the table's custom word for true or false if `text` differs from that word only

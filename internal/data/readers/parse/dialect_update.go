@@ -84,6 +84,8 @@ func updateEncoding(d *dialects.Dialect, shown string) {
 func updateLabels(d *dialects.Dialect, f *fieldParser) {
 	yes, no := f.yes, f.no
 	switch w := &f.labels; {
+	case w.derived:
+		return
 	case yes != "":
 	case w.yes == "":
 		yes = dialects.StandardLabels
