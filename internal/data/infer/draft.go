@@ -400,7 +400,7 @@ func (d *drafter) add(name string, among int) *profile {
 	p.hidesRemarks = isMeasured(p.kind) ||
 		slices.ContainsFunc(d.remarked, func(other string) bool { return SameName(other, name) })
 	if SameName(name, d.options.Label) && !d.choices.Filled { // with Filled, omitted means false
-		p.pending = d.choices.Pending
+		p.pending, p.pendingRows = d.choices.Pending, map[string]int{}
 	}
 	if d.keepsValues {
 		p.recorded, p.row = &valueLog{full: d.logged < d.rows}, &d.rows

@@ -2,6 +2,7 @@ package infer
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -38,7 +39,7 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 		filled := label.derived && (c.choices.Filled || label.every(func(p *profile) bool {
 			return len(p.nonNullWords()) == 1
 		}))
-		if !filled && p.values == p.nullWords && p.seenPending == nil {
+		if !filled && p.values == p.nullWords && len(p.pendingRows) == 0 {
 			return nil, nil, fmt.Errorf("%s: column %s is empty; every shop's file must have values for "+
 				"the label",
 				e.name, p.name)
@@ -184,7 +185,7 @@ func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err 
 func (c *collection) unseenPending(label *sharedColumn) (warnings []string) {
 	for _, value := range c.choices.Pending {
 		if slices.ContainsFunc(label.in, func(p *profile) bool {
-			return schemas.Lists(p.seenPending, value) || p.hasWord(value) != ""
+			return schemas.Lists(slices.Collect(maps.Keys(p.pendingRows)), value) || p.hasWord(value) != ""
 		}) {
 			continue
 		}

@@ -202,7 +202,8 @@ func (p *profile) isBinaryWith(word string) bool {
 // yes, and otherwise chooses the rarer value. It returns "" for other labels.
 func (p *profile) positive() string {
 	words := p.nonNullWords()
-	if len(words) != 2 || !p.isBinaryWith(words[0]) || p.fits(schemas.Numeric) && p.header.Measure {
+	if len(words) != 2 || !p.isBinaryWith(words[0]) || !p.mayBeBoolean() ||
+		p.fits(schemas.Numeric) && p.header.Measure {
 		return ""
 	}
 	for _, word := range words {
@@ -229,17 +230,22 @@ func (p *profile) asLabel(rows int, positive, items bool) error {
 	// such a column may hold counts.
 	classes := p.mayBeClasses() || p.whole && !p.hasUnits() &&
 		(items || h.Code || h.Item || h.ID || strings.EqualFold(p.name, "label"))
+	if p.kind != "" {
+		classes = p.kind != schemas.Numeric
+	}
 	switch {
 	case p.personal != "":
 		return fmt.Errorf("the column contains %s, which the schema would reveal to every node; "+
-			"predict a class or a code instead", p.personal)
+			"predict a class or a code instead, or declare its values public with %s %s", p.personal,
+			dialects.FlagText("kind", p.name+"=category"), dialects.FlagText("public-values", p.name))
 	case p.namesNodes, was.Kind == "":
 		return errors.New(why)
 	case was.Kind == schemas.Sequence:
 		return errors.New("the column contains lists of ids")
 	case was.Kind == schemas.Time:
-		return errors.New("the column contains times of day; predict a duration instead")
-	case positive, p.fits(schemas.Boolean):
+		return errors.New("the column contains times of day; if they are durations, pass " +
+			dialects.FlagText("kind", p.name+"=duration"))
+	case positive, p.fits(schemas.Boolean) && p.mayBeBoolean():
 		p.column.Kind = schemas.Boolean
 	case p.fits(schemas.Numeric) && !classes:
 		p.column.Kind = schemas.Numeric

@@ -36,7 +36,7 @@ func (d *drafter) deriveLabel(p *profile) (derived bool, err error) {
 			"it means that the outcome is not known, export the negative rows too",
 			schemas.Quoted(p.nonNullWords()[0])))
 		err = d.asCondition(p, schemas.Column{Filled: true})
-	case positive == "" && (p.isDurations() || p.isShortClock()):
+	case positive == "" && (p.kind == duration || p.kind == "" && (p.isDurations() || p.isShortClock())):
 		p.asDuration()
 		d.limitNegatives(p, p.durations, p.values-p.nullWords)
 	case p.column.Kind == schemas.Time && !p.clock:

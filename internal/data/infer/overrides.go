@@ -54,6 +54,9 @@ func isMeasured(kind schemas.Kind) bool {
 	return kind == schemas.Numeric || kind == schemas.Time || kind == duration
 }
 
+// mayBeBoolean reports whether the caller has chosen no other kind.
+func (p *profile) mayBeBoolean() bool { return p.kind == "" || p.kind == schemas.Boolean }
+
 // applyKind gives the column the kind that the caller chose.
 func (p *profile) applyKind(rows int) error {
 	if p.unusable != "" || p.lists || p.rounded && !isMeasured(p.kind) {

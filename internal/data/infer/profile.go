@@ -31,8 +31,9 @@ type profile struct {
 	durations    durationRange
 	candidates   []candidate // the column kinds that the values might have
 
-	// The label's profile omits the values in `pending`. seenPending lists those that occurred.
-	pending, seenPending []string
+	// The label's profile omits the values in `pending`. pendingRows counts their rows.
+	pending     []string
+	pendingRows map[string]int
 
 	checks   validate.Column
 	warnings []validate.Warning // warnings from the file reader
@@ -155,7 +156,7 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 // observe adds a value to the profile.
 func (p *profile) observe(text string) error {
 	text = strings.TrimSpace(text)
-	if text == "" || p.probe.IsMissing(text) || p.hidesRemarks && schemas.IsRemark(text) {
+	if text == "" || p.probe.IsMissing(text) {
 		return nil
 	}
 	if !utf8.ValidString(text) {
@@ -163,9 +164,10 @@ func (p *profile) observe(text string) error {
 	}
 	text = schemas.Composed(text)
 	if schemas.Lists(p.pending, text) {
-		if !schemas.Lists(p.seenPending, text) {
-			p.seenPending = append(p.seenPending, text)
-		}
+		p.pendingRows[strings.Clone(text)]++
+		return nil
+	}
+	if p.hidesRemarks && schemas.IsRemark(text) {
 		return nil
 	}
 	p.cell = text

@@ -8,6 +8,7 @@ type Summary struct {
 	Name     string
 	Examples []string
 	Counts   map[string]int // the rows with each value; nil if there are too many values
+	Pending  map[string]int // the rows with each value of --pending, which Counts omits
 	Empty    int            // rows without a value
 	// Score is the fraction of the label's variation that the column explains alone, or NaN.
 	Score                            float64
@@ -24,7 +25,8 @@ func (c *collection) summaries() (all []Summary) {
 		p := cmp.Or(column.all, cmp.Or(column.in...))
 		s := Summary{Name: column.name, Examples: cmp.Or(column.in...).distinct(examples),
 			Score: p.score, Dates: p.isDates(), Numbers: isNumbers(p), Personal: p.personal != "",
-			Unique: column.every(func(p *profile) bool { return p.unique })}
+			Pending: map[string]int{},
+			Unique:  column.every(func(p *profile) bool { return p.unique })}
 		if column.every(func(p *profile) bool { return p.words != nil }) {
 			s.Counts = map[string]int{}
 		}
@@ -33,6 +35,10 @@ func (c *collection) summaries() (all []Summary) {
 		}
 		c.each(column, func(_ *nodeFile, p *profile) {
 			s.Empty -= p.values
+			for word, n := range p.pendingRows {
+				s.Pending[word] += n
+				s.Empty -= n
+			}
 			for word, n := range p.words {
 				if s.Counts != nil {
 					s.Counts[word] += n

@@ -284,8 +284,8 @@ func (m *merger) commonKey() (key []*column) {
 		}
 	}
 	if key != nil && problem != "" {
-		m.warn("the schema has no key, because %s. Later exports must not overlap, unless all parties "+
-			"draft again with the same --key", problem)
+		m.warn("the schema has no key, because %s. For later exports to correct single rows, all "+
+			"parties must draft again with the same --key", problem)
 		return nil
 	}
 	return key

@@ -103,6 +103,7 @@ func sameEssence(a, b Column) bool {
 func essence(c Column) Column {
 	c.Categories, c.Aliases, c.Zone, c.NoneOf, c.Pending = nil, nil, "", nil, nil
 	c.Group, c.Entity, c.Inherit, c.Shareable = false, false, false, false
+	c.Remarks = false
 	if c.Cancelled { // each shop may have its own words for a cancellation
 		c.OneOf, c.Filled = nil, false
 	}

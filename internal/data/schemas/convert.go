@@ -74,7 +74,6 @@ func (c *Column) Alike(other *Column) bool {
 	}
 	meaning := func(c Column) Column {
 		c.Required, c.LongTail, c.Key, c.Open, c.Length = false, false, false, false, 0
-		c.Remarks = false
 		// Ignore the column's range, unless it holds hashed ids. Their hash values depend on the
 		// range.
 		if !c.Hashed {

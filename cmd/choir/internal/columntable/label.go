@@ -55,6 +55,10 @@ func labelValues(
 			others[v.Meaning] += v.Rows
 		}
 	}
+	for _, text := range ByFrequency(cells.Pending) {
+		values = append(values, Value{text, cells.Pending[text], Pending})
+		rows -= cells.Pending[text]
+	}
 	if cells.Counts == nil {
 		others[meaningOf(label, "1", "")] = rows - cells.Empty
 	}

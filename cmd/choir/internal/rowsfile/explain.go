@@ -73,7 +73,7 @@ func (from SchemaSource) printGaps(t *cli.Terminal, d *infer.Draft) {
 		fmt.Fprintln(t.Err, "warning: without a key, a later export cannot update the outcome of a "+
 			"stored row, which a label delay relies on; pass --key COLUMN, or import only final outcomes "+
 			"and then run choir data complete --until DATE")
-	case !updates && !s.ReplaceGroups && from.Key == nil:
+	case !schemas.MergesFiles(s) && from.Key == nil:
 		notes = append(notes, "the schema has no key, so later exports must not overlap; choose one "+
 			"with --key")
 	}

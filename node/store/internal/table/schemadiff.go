@@ -88,7 +88,7 @@ func columnDifference(own, want *schemas.Column, who string) string {
 		mayGrow := key == "min" || key == "max" || key == "categories" || key == "key" && own.Key ||
 			key == "required" && own.Owner || key == "aliases" || key == "zone" ||
 			key == "group" || key == "entity" || key == "inherit" || key == "shareable" ||
-			key == "noneOf" || key == "pending"
+			key == "noneOf" || key == "pending" || key == "remarks"
 		if !mayGrow && !reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
 			return fmt.Sprintf("has %s %v, but the %s expects %v", key, a.Field(i), who, b.Field(i))
 		}

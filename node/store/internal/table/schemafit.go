@@ -125,7 +125,6 @@ func meaningDifference(own, want schemas.Column) string {
 	case len(own.Categories) == 0 && len(want.Categories) > 0:
 		return "has numeric ids, but the job has a list of ids"
 	}
-	own.Remarks = want.Remarks
 	own.Required, own.LongTail, own.Open, own.Length = want.Required, want.LongTail, want.Open,
 		want.Length
 	own.Categories, want.Categories = nil, nil
