@@ -30,7 +30,7 @@ func TestDraftFromOneDay(t *testing.T) {
 		want("1999-12-21,0,rain", "")
 		n.write("orders.yaml", "%s\n  - {name: holiday, kind: numeric, max: 1}\n"+
 			"  - {name: weather, kind: category, categories: [rain]}\n",
-			regexp.MustCompile(`(?m)^(ignore:|.*move the column to the columns list.*)\n`).
+			regexp.MustCompile(`(?m)^(ignore:|.*if it varies in later files.*)\n`).
 				ReplaceAllString(schema, ""))
 		want("1999-12-22,1,sun", "--schema ./orders.yaml")
 	})

@@ -200,6 +200,7 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 		}
 	}
 	if when != nil && !when.all.clock && !s.Baskets {
+		events = events || slices.ContainsFunc(s.Columns, isOwner)
 		if key := c.seriesKey(when, things); len(key) > 1 || key != nil && !events {
 			keys = append(keys, key)
 		}

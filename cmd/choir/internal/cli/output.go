@@ -132,3 +132,14 @@ func IsTerminal(w io.Writer) bool {
 	f, ok := verbatim(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
+
+// Truncate replaces what exceeds a number of terminal columns with an ellipsis.
+func Truncate(text string, width int) string {
+	letters := []rune(text)
+	for n := range letters {
+		if uniseg.StringWidth(string(letters[:n+1])) > width {
+			return string(letters[:n]) + "…"
+		}
+	}
+	return text
+}

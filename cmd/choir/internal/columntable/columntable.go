@@ -164,8 +164,7 @@ func (c *Column) describeIgnored(d *infer.Draft) {
 	c.Roles, c.Detail = []Role{LeftOut}, "ignored by the schema"
 	for _, ignored := range d.Ignored {
 		if ignored.Name == c.Name {
-			// The advice after the reason remains in the schema's comment.
-			c.Detail, _, _ = strings.Cut(ignored.Why, "; ")
+			c.Detail = ignored.Why
 			c.LaterDate = ignored.As != nil && ignored.As.Since != ""
 		}
 	}

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rivo/uniseg"
-
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/present/format"
 )
@@ -72,11 +70,5 @@ func (t *Table) Print(w io.Writer) error {
 // Examples formats cells so that they fit a column of the terminal.
 func Examples(cells []string) string {
 	const maxWidth = 24
-	text := []rune(format.OneLine(strings.Join(cells, " | ")))
-	for n := range text {
-		if uniseg.StringWidth(string(text[:n+1])) > maxWidth {
-			return string(text[:n]) + "…"
-		}
-	}
-	return string(text)
+	return cli.Truncate(format.OneLine(strings.Join(cells, " | ")), maxWidth)
 }

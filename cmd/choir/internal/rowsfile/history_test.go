@@ -8,10 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // seriesFile returns 40 steps of each store and item, with a few gaps.
@@ -116,11 +114,8 @@ func TestDraftsChooseAHistory(t *testing.T) {
 			want: "--history requires --label-delay"},
 	} {
 		d, err := draftChainFrom(t, SchemaSource{Flags: &Flags{}, DraftFlags: c.flags,
-			Draft: infer.DraftOptions{NodesBy: c.nodesBy, Assume: true},
-			Review: func(d *infer.Draft, shops []shopsfile.Shop) error {
-				_, err := leakage.Review(d, leakage.Config{Files: []leakage.File{{Path: shops[0].File}}})
-				return err
-			}}, "", c.file)
+			Draft:  infer.DraftOptions{NodesBy: c.nodesBy, Assume: true},
+			Review: SchemaSource.CheckLeakage}, "", c.file)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = string(d.Text) + d.warned

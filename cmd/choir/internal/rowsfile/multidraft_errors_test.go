@@ -176,7 +176,7 @@ func TestFilesThatDifferOrAgreeTooMuch(t *testing.T) {
 		{files: []string{orders(7000), orders(8000)}, not: "rows in common"},
 		{files: []string{labelled("yes no"), labelled("yes no")}, not: "rows in common"},
 		{files: []string{with("n", from("%d", 1))},
-			warned: `note: ignored columns: "n"; see schema.yaml`},
+			warned: "left out  0%     the value is different in every row"},
 	} {
 		d, err := draftChain(t, Flags{}, "", c.files...)
 		if err != nil || !strings.Contains(d.warned, c.warned) ||

@@ -237,7 +237,7 @@ func TestDraftDerivesLabels(t *testing.T) {
 			refusal: "it is true in every row"},
 		"two values": {files: mall, label: "rating", positive: "3", not: all("oneOf", "other value")},
 		"a guessed positive": {files: mall, label: "rating",
-			wantJoint: all(`note: the model predicts whether rating is "1"`, `# true for the value "1"`)},
+			wantJoint: all(`\n1 +\d+ +yes\n`, `# true for the value "1"`)},
 		"filled": {files: web, label: "Cancelled at", flags: DraftFlags{Filled: true},
 			want: all("Cancelled at, kind: boolean.*filled: true, inherit: true", "--label-delay 30d")},
 		"Yes or nothing": {files: mall, label: "returned",
@@ -320,7 +320,7 @@ func TestDraftFindsGroups(t *testing.T) {
 			want: all("\n  - {name: Name, key: true, group: true}", "\n  - {name: Email,.*owner: true"),
 			not:  all("Total,.*inherit", "--group")},
 		"the customer of a recommender": {files: web, label: "Lineitem sku",
-			want: all("by: Email", "note: the owner column is Email"), not: all("example.com")},
+			want: all("by: Email", "\nEmail +customer"), not: all("example.com")},
 		"the customer without a group": {files: web, label: "Lineitem sku",
 			flags: DraftFlags{Group: "none"}, want: all("by: Email")},
 		"the owner as group": {files: all(deliveries()), label: "price",
@@ -370,8 +370,7 @@ func TestDraftFlagsMustFit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own.schema, _, _ = strings.Cut(text, "\nwarning: ")
-	own.schema, _, _ = strings.Cut(own.schema, "\nnote: ")
+	own.schema, _, _ = strings.Cut(text, "\nCOLUMN ")
 	with := func(flags DraftFlags, refusal string) draftCase {
 		c := own
 		c.flags, c.refusal = flags, refusal
@@ -456,16 +455,16 @@ func TestDraftExplainsDoubtfulChoices(t *testing.T) {
 			want: all("收货地址, kind: category.*北京")},
 		"regions are not used unasked": {files: column("收货地址", region), label: "back",
 			not: all("北京")},
-		"addresses are not kept": {files: column("收货地址", street), label: "back", flags: address,
-			refusal: "cannot be an input.*\n.*a coarser column"},
+		"addresses stay hashed": {files: column("收货地址", street), label: "back", flags: address,
+			want: all("name: 收货地址, kind: id.*hashed: true"), not: all("categories")},
 		"few groups": {files: column("payment", cycle("card cash bill")), label: "back",
 			flags: DraftFlags{Group: "payment"}, want: all("the group column has only 3 values")},
 		"a status may change": {files: all(webShop(4001)), label: "Financial Status",
 			positive: "refunded",
-			want:     all("changes later.*--label-delay 30d\n", "together.*and inherit")},
+			want:     all("can still become a yes.*--label-delay 30d\n", "inherited")},
 		"no key": {files: all(mall()), label: "returned", flags: DraftFlags{LabelDelay: "30d"},
 			want: all("without a key.*choir data complete --until")},
-		"many ignored columns": {label: "back", wantJoint: all("note: 9 columns are ignored"),
+		"many ignored columns": {label: "back", wantJoint: all("(. +left out .*no values\n){9}"),
 			files: column("a,b,c,d,e,f,g,h,i", func(int) string { return ",,,,,,,," })},
 	})
 }

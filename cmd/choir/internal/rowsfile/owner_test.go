@@ -38,7 +38,7 @@ func TestOwnerOfAChain(t *testing.T) {
 	}{
 		"recognised": {files: []string{customers}, owner: "customer_id",
 			has: "\n  - {name: customer_id, kind: id, hashed: true, owner: true}", not: "ignore",
-			warned: "note: the owner column is customer_id"},
+			warned: "customer_id  customer"},
 		"numbers": {files: []string{with("Kundennummer", recurring("%d"))}, owner: "Kundennummer"},
 		"another name in one file": {files: []string{customers, with("Customer ID", recurring("D%d"))},
 			owner: "customer_id", has: "aliases: [Customer ID]", not: "ignore"},
@@ -54,7 +54,7 @@ func TestOwnerOfAChain(t *testing.T) {
 		"one of two": {flag: "account", files: []string{two}, owner: "account"},
 		"none": {flag: "none", files: []string{customers},
 			has: "# - {name: customer_id, owner: true}"},
-		"not recognised": {files: []string{unknown}, has: "Kettlewell", warned: "--owner COLUMN"},
+		"not recognised": {files: []string{unknown}, has: "Kettlewell", warned: "one with --owner"},
 		"named": {flag: "Loyalty Tag", files: []string{unknown, unknown}, owner: "loyalty_tag",
 			not: "Kettlewell"},
 		"an input": {files: []string{input},

@@ -54,8 +54,8 @@ func TestDraftRecognisesPurchaseLogs(t *testing.T) {
 			flags: DraftFlags{Baskets: true, Ignore: all("ordered_at")}},
 		"forced personal data": {label: "what", flags: forced, refusal: "e-mail addresses",
 			files: sales("customer_id", "what", func(i int) string { return fmt.Sprint(i%31, "a@b.com") })},
-		"notes": {files: sales("customer_id", "sku", teas), wantJoint: all("stored twice"),
-			want: all("note: the quantity column is quantity", "note: [36] rows have no customer",
+		"notes": {files: sales("customer_id", "sku", teas), wantJoint: all("replaceGroups: true"),
+			want: all("\nquantity +quantity", "note: [36] rows have no customer",
 				`note: column status .*"returned", "已退货", "退款成功"; rows with "lost", "paid" count`)},
 	})
 }

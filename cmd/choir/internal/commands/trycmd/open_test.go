@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -89,13 +90,17 @@ func TestLateColumnsAreNamedEverywhere(t *testing.T) {
 
 	c := &Command{Open: []string{"open.csv"}}
 	c.Keep, c.Output = []string{"fee"}, "json"
-	stdout, stderr := try(c)
+	stdout, stderr = try(c)
 	want(stderr, "warning: column fee seems to be known only afterwards")
 	want(stdout, `"excluded":[{"column":"parcel"`, `"kept":[{"column":"fee"`, `"positive":["angry"]`)
 
 	_, stderr = try(&Command{})
 	want(stderr, "no open rows to check; pass --open FILE")
 	want(file("report.html"), "no open rows to check; pass --open FILE")
+}
+
+func draft(c *Command, t *cli.Terminal, shops []shopsfile.Shop) (*rowsfile.SharedDraft, error) {
+	return rowsfile.DraftShared(t, shops, c.source(t, rowsfile.NewOutput("shops", "out", "", false)))
 }
 
 func TestAnExcludedColumnGetsNoSecondWarning(t *testing.T) {
@@ -114,7 +119,7 @@ func TestAnExcludedColumnGetsNoSecondWarning(t *testing.T) {
 		terminal := &cli.Terminal{Out: io.Discard, Err: &stderr}
 		shops, err := c.findShops(terminal)
 		if err == nil {
-			_, _, err = c.draft(terminal, shops, rowsfile.NewOutput("shops", "out", "", false))
+			_, err = draft(c, terminal, shops)
 		}
 		if err != nil || strings.Contains(stderr.String(), "possible label leakage") != (keep != nil) {
 			t.Errorf("--keep %v: %v\n%s", keep, err, &stderr)
@@ -150,11 +155,11 @@ func TestOnlyDatesThatOpenOrdersHaveBecomeInputs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	chain, r, err := c.draft(terminal, shops, rowsfile.NewOutput("shops", "out", "", false))
+	chain, err := draft(c, terminal, shops)
 	if err != nil {
 		t.Fatal(err)
 	}
-	promised := chain.Schema.Columns[len(chain.Schema.Columns)-1]
+	r, promised := chain.OpenRows, chain.Schema.Columns[len(chain.Schema.Columns)-1]
 	if len(r.Excluded) != 1 || r.Excluded[0].Column != "sent_at" || promised.Name != "promised_at" ||
 		len(promised.Aliases) != 1 || len(chain.Schema.Ignore) != 1 {
 		t.Errorf("%+v\n%s", r, chain.Text)

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
@@ -91,9 +90,9 @@ func (e export) check(
 	terminal := &cli.Terminal{Out: io.Discard, Err: io.Discard}
 	shops, err := c.findShops(terminal)
 	must(err)
-	chain, r, err := c.draft(terminal, shops, rowsfile.NewOutput("shops", dir, "", false))
+	chain, err := draft(c, terminal, shops)
 	must(err)
-	return chain.Schema, r
+	return chain.Schema, chain.OpenRows
 }
 
 func TestPublicTablesKeepTheirValidInputs(t *testing.T) {
