@@ -235,12 +235,6 @@ func (d *drafter) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range d.columns {
-		if p.mostlyNumbers && !p.excluded && p != label {
-			out.Remarks = append(out.Remarks, fmt.Sprintf("column %s is ignored because of non-numeric "+
-				"values such as %s", p.name, schemas.Quoted(p.firstNonNumber)))
-		}
-	}
 	d.markInherited(out)
 	d.setZone(out)
 	out.Schema.Complete()
@@ -286,6 +280,9 @@ func (d *drafter) inferEachKind() error {
 			continue
 		}
 		if err := p.checkAmbiguous(); err != nil && p.needsFormat() {
+			if errors.Is(err, validate.ErrDecimalComma) {
+				err = fmt.Errorf("%w, unless you pass %s", err, dialects.FlagText("ignore", p.name))
+			}
 			ambiguities = append(ambiguities, fmt.Errorf("%s: column %s: %w", d.name, p.name, err))
 		}
 		p.inferKind(d.rows)
@@ -383,7 +380,11 @@ func (d *Draft) take(p *profile) {
 			"look personal; trees can use it only if you declare them public with %s", p.name,
 			dialects.FlagText("public-values", p.name)))
 	}
-	p.column.Remarks = p.hidesRemarks && isMeasured(p.column.Kind)
+	if p.kept && p.personal != "" && !p.public && p.column.Categories != nil {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s: the schema lists its frequent values; "+
+			"if they name people, add %s", p.name, dialects.FlagText("kind", p.name+"=id")))
+	}
+	p.column.Remarks = p.hasRemarks && isMeasured(p.column.Kind)
 	d.Schema.Columns = append(d.Schema.Columns, p.column)
 	if p.note != "" {
 		d.Notes[p.name] = p.note

@@ -138,7 +138,7 @@ func TestDraftOfNumbersWithWords(t *testing.T) {
 	d := datatest.DraftOf(t, b.String(), readers.CSV{})
 	if s := d.Schema; !slices.Equal(s.Ignore, []string{"price"}) ||
 		!strings.Contains(d.Ignored[0].Why, "and 1 non-numeric value;") ||
-		!strings.Contains(fmt.Sprint(d.Remarks), `such as "on request"`) ||
+		!strings.Contains(d.Ignored[0].Why, "--kind") ||
 		s.Columns[0].Kind != schemas.Category {
 		t.Errorf("%s: %v", s.Encode(), d.Ignored)
 	}

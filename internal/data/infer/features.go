@@ -72,7 +72,7 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
 		if p.namesNodes && d.joint && !p.owner && !p.excluded && !p.group {
 			p.listNodes(d.rows)
 		}
-		p.column.Remarks = p.hidesRemarks && isMeasured(p.column.Kind) // also in a suggestion
+		p.column.Remarks = p.hasRemarks && isMeasured(p.column.Kind) // also in a suggestion
 		switch {
 		case p.ignored == "", bare && p.optional:
 			out.take(p)
@@ -130,8 +130,10 @@ func (p *profile) choose(explained float64, enough bool) {
 	case p.personal != "" &&
 		(p.words == nil || len(p.words) > fewWords || explained < minExplained):
 		p.ignore(personalReason(p.personal))
-	case kind == schemas.ID && (explained < minExplained || rowsPerID*len(p.words) > p.values):
+	case kind == schemas.ID && explained < minExplained:
 		p.ignore("the ids in this column do not help to predict the label")
+	case kind == schemas.ID && rowsPerID*len(p.words) > p.values:
+		p.ignore("each id in this column has too few rows to learn from")
 	case len(p.column.Categories) > 2*fewIDs && explained < minExplained/10:
 		p.asHashedID(0)
 		p.ignore("the column has many distinct values that do not help to predict the label")

@@ -67,7 +67,8 @@ type collection struct {
 	described *[]Summary // see JointOptions.Summaries
 	inherited []string   // the names of the columns that inherit
 
-	step time.Duration // the step of the time series that setHistory found, or 0
+	guessesYes bool          // whether the caller has named no positive value
+	step       time.Duration // the step of the time series that setHistory found, or 0
 }
 
 // nodeFile is one node's file with its column profiles.
@@ -128,6 +129,7 @@ func (c *collection) draft() (*Draft, error) {
 	if err := c.choices.check(c.options.Label, c.files[0].how.Positive); err != nil {
 		return nil, err
 	}
+	c.guessesYes = c.files[0].how.Positive == ""
 	for _, e := range c.files {
 		if err := c.profileFile(e); err != nil {
 			return nil, err
@@ -390,6 +392,9 @@ func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, er
 	}
 	how, table := readers.StreamBaskets(e.how), s
 	how.Earlier = &dialects.Dialect{}
+	if schemas.HasPending(s.LabelColumn()) {
+		how = readers.KeepPending(how)
+	}
 	if s.Grow {
 		how.Growth = growth.New(s)
 		table = how.Growth.Schema()

@@ -212,6 +212,8 @@ func (c *collection) inherit(s *sharedColumn, label bool) {
 	// Discard the validation statistics of the combined rows, because checkAll validates each file
 	// separately.
 	all.checks = validate.Column{}
+	all.hasRemarks = slices.ContainsFunc(s.in,
+		func(p *profile) bool { return p != nil && p.hasRemarks })
 	var numbers, words *nodeFile
 	largest := 0
 	c.each(s, func(e *nodeFile, p *profile) {
@@ -348,7 +350,8 @@ func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []stri
 		}
 		if without != nil && !schema.Columns[k].Filled {
 			warnings = append(warnings, fmt.Sprintf("column %s is absent or empty in %s; its values there "+
-				"are treated as missing", s.name, strings.Join(without, ", ")))
+				"are treated as missing. If it has another name there, add that to its aliases in the schema",
+				s.name, strings.Join(without, ", ")))
 		}
 		if schema.Columns[k].Kind == schemas.Numeric && schema.Columns[k].Duration == "" {
 			warnings = append(warnings, c.unitWarnings(s)...)
@@ -357,7 +360,7 @@ func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []stri
 			warnings = append(warnings, c.vocabularyWarnings(s)...)
 		}
 	}
-	return slices.Concat(warnings, c.aliasWarnings(schema), c.overlapWarnings())
+	return append(warnings, c.overlapWarnings()...)
 }
 
 // unitWarnings warns if the files seem to use different units in a numeric column. It sorts the

@@ -6,44 +6,12 @@ import (
 	"iter"
 	"slices"
 	"strings"
-
-	"choir.example/internal/data/schemas"
 )
 
 // aliasHint explains how to include a file that uses different column names.
 const aliasHint = "if this file has the same columns under different names: (1) run choir try " +
 	"without this file; (2) add this file's column names to the resulting schema.yaml as aliases, " +
 	"as in {name: price, aliases: [Preis], …}; (3) run choir try on all files with --schema"
-
-// aliasWarnings warns of pairs of columns that may be the same column under different names: they
-// have the same kind, and no file has both.
-func (c *collection) aliasWarnings(schema *schemas.Schema) (warnings []string) {
-	paired := map[*sharedColumn]bool{}
-	for i, a := range c.columns {
-		for _, b := range c.columns[i+1:] {
-			j, k := schemas.ColumnIndex(schema, a.name), schemas.ColumnIndex(schema, b.name)
-			if j < 0 || k < 0 || paired[a] || paired[b] || !a.isDisjoint(b) ||
-				schema.Columns[j].Kind != schema.Columns[k].Kind {
-				continue
-			}
-			paired[a], paired[b] = true, true
-			warnings = append(warnings, fmt.Sprintf("no file has both %s and %s; if they are the same "+
-				"column, delete the line for %[2]s from schema.yaml, add aliases: [%[3]q] to the "+
-				"column %[1]s, and try again with --schema", a.name, b.name, b.name))
-		}
-	}
-	return warnings
-}
-
-// isDisjoint reports whether no file has both columns.
-func (s *sharedColumn) isDisjoint(other *sharedColumn) bool {
-	for i, p := range s.in {
-		if p != nil && other.in[i] != nil {
-			return false
-		}
-	}
-	return true
-}
 
 // vocabularyWarnings warns if a file shares no value of a category column with any other file. It
 // does not warn about mostly numeric values, such as postcodes. Nor does it warn if there are three

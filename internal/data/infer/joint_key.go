@@ -71,12 +71,18 @@ func (c *collection) setChosenKey(out *Draft) error {
 	out.Schema, out.Ignored = c.keyed(out, key)
 	for i := range out.Schema.Columns {
 		// Values that are hashed or truncated for a model cannot identify a row. Such a column is then
-		// only a key.
+		// only a key. So is a serial number, which a model would mistake for a quantity.
 		k := &out.Schema.Columns[i]
-		if k.Key && k.Name != out.Schema.Label && (k.Kind == schemas.Text ||
-			k.Kind == schemas.ID && !k.Owner && len(k.Categories) == 0) {
+		if !k.Key || k.Name == out.Schema.Label {
+			continue
+		}
+		p := c.column(k.Name).all
+		serial := k.Kind == schemas.Numeric && !k.Quantity && !p.kept && !p.hasFewValues() && p.whole
+		if serial || k.Kind == schemas.Text ||
+			k.Kind == schemas.ID && !k.Owner && len(k.Categories) == 0 {
 			*k = schemas.Column{Name: k.Name, Kind: schemas.Key, Key: true, Inherit: k.Inherit,
 				Aliases: k.Aliases}
+			out.withdrawLeakWarning(k.Name)
 		}
 	}
 	if slices.ContainsFunc(key, func(s *sharedColumn) bool { return s.name == out.Owner }) {
@@ -96,7 +102,7 @@ func (c *collection) setChosenKey(out *Draft) error {
 // no key.
 func (c *collection) markUnlabelled(s *schemas.Schema) {
 	label := &s.Columns[schemas.LabelIndex(s)]
-	if label.Filled || label.Pending != nil || s.LabelDelay != "" {
+	if label.Filled || s.LabelDelay != "" {
 		return
 	}
 	for i, e := range c.files {

@@ -83,7 +83,7 @@ func (c *collection) outliersOf(
 			schemas.IsDerived(&s.Columns[schemas.LabelIndex(s)])) {
 		return nil
 	}
-	names := !h.Measure && (h.Reference || h.ID || h.Item || h.Code || h.Person || h.Contact)
+	names := !h.Measure && p.namedAsID() || c.choices.isKey(p.name)
 	found := e.unreadable(p, schemas.Time, "a date")
 	// Look for non-numeric cells only if the column's name does not suggest ids. An id column may
 	// legitimately mix values such as 85123A and 85123.

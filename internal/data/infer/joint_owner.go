@@ -3,7 +3,6 @@ package infer
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
@@ -150,7 +149,7 @@ func (c *collection) withoutIgnoring(
 
 const guestHint = ". To avoid this, give guest customers an id such as guest"
 
-// explainOwner warns of rows without an owner, and of other candidates for the owner column.
+// explainOwner warns of rows without an owner.
 func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	empty := all.rows
 	for i, e := range c.files {
@@ -161,17 +160,6 @@ func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s. These rows are used for "+
 			"training, but have no customer id. A node with such rows can confirm only partial erasures",
 			owner.name, format.Count(empty, "row"))+guestHint)
-	}
-	var others []string
-	for _, p := range all.columns {
-		if p != owner.all && p.identifiesCustomers() && c.choices.Owner == "" {
-			others = append(others, schemas.Quoted(p.name))
-		}
-	}
-	if others != nil {
-		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is the owner column, but %.200s may "+
-			"also identify customers; pass --owner COLUMN to choose", owner.name,
-			strings.Join(others, ", ")))
 	}
 }
 

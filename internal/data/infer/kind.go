@@ -192,12 +192,8 @@ func (p *profile) inferFromWords(rows int) {
 		p.asSequence()
 	case p.nonNumbers > 0 && p.nonNumbers*valuesPerNonNumber <= min(p.values, maxNonNumbers) &&
 		!p.header.Item && (p.words == nil || len(p.words) > fewNumbers):
-		p.ignored = "the column contains numbers and " + format.Count(p.nonNumbers, "non-numeric value")
-		p.mostlyNumbers = true
-		if isMarker(p.firstNonNumber) {
-			p.ignored += fmt.Sprintf(", such as %q", p.firstNonNumber)
-		}
-		p.ignored += "; if such text means a missing value, draft the schema again with --missing"
+		p.ignored = "the column contains numbers and " + format.Count(p.nonNumbers, "non-numeric value") +
+			"; choose its kind with --kind"
 	case p.isText() && p.numbers:
 		p.ignored = "the column mixes numbers with text"
 	case p.isText() && shareOf(p.distinct(maxInspected), isReferences) > .8:

@@ -49,6 +49,16 @@ func (ch *Choices) kindOf(column string) schemas.Kind {
 	return ""
 }
 
+func (ch *Choices) isKey(column string) bool {
+	return slices.ContainsFunc(ch.Key, func(name string) bool { return SameName(name, column) })
+}
+
+// namedAsID reports whether the column's name suggests ids, which may mix numbers and words.
+func (p *profile) namedAsID() bool {
+	h := p.header
+	return h.ID || h.Item || h.Code || h.Reference || h.Person || h.Contact
+}
+
 // isMeasured reports whether columns of a kind hold numbers or times, and so list no values.
 func isMeasured(kind schemas.Kind) bool {
 	return kind == schemas.Numeric || kind == schemas.Time || kind == duration
@@ -86,7 +96,7 @@ func (p *profile) applyKind(rows int) error {
 	if isMeasured(p.kind) || p.public {
 		p.personal = ""
 	}
-	p.ignored, p.optional, p.mostlyNumbers = "", false, false
+	p.ignored, p.optional = "", false
 	return nil
 }
 
@@ -105,8 +115,10 @@ func (p *profile) asListOrHash(rows int, list bool) {
 func (p *profile) keep(rows int) error {
 	switch {
 	case p.kind == "" && p.personal != "" && !p.fits(schemas.Time) && !p.rounded:
+		names := p.header.Person && p.header.Name
 		few := p.words != nil && len(p.words) <= fewIDs && p.digits < p.values
-		p.asListOrHash(rows, p.public || few && !p.identifiesCustomers())
+		p.asListOrHash(rows, p.public || few && !p.identifiesCustomers() && !names)
+		p.unlisted = p.unlisted || few && names && !p.public
 	case p.ignored == "":
 	case p.hasPhrases():
 		p.asText()
@@ -118,12 +130,15 @@ func (p *profile) keep(rows int) error {
 	return nil
 }
 
-// hideRemarks profiles the files again without the remarks in columns that mostly hold numbers.
+// hideRemarks profiles the files again without the remarks in columns that mostly hold numbers or
+// dates.
 func (c *collection) hideRemarks() error {
 	for _, e := range c.files {
 		for _, p := range e.columns {
 			isCondition := SameName(p.name, c.options.Label) && (c.choices.Filled || e.how.Positive != "")
-			if !e.piped && p.kind == "" && !isCondition && p.hasNumbersAndRemarks() {
+			amounts := !p.namedAsID() && !c.choices.isKey(p.name)
+			if !e.piped && p.kind == "" && !isCondition &&
+				(amounts && p.hasRemarksAmong(schemas.Numeric) || p.hasRemarksAmong(schemas.Time)) {
 				c.remarked = append(c.remarked, p.name)
 			}
 		}
@@ -139,9 +154,9 @@ func (c *collection) hideRemarks() error {
 	return nil
 }
 
-func (p *profile) hasNumbersAndRemarks() bool {
-	h, numeric := p.header, p.candidate(schemas.Numeric)
-	if !numeric.rejected || h.ID || h.Item || h.Code || h.Reference || h.Person || h.Contact {
+func (p *profile) hasRemarksAmong(kind schemas.Kind) bool {
+	wanted := p.candidate(kind)
+	if !wanted.rejected {
 		return false
 	}
 	values := p.distinct(sampleRows)
@@ -149,6 +164,9 @@ func (p *profile) hasNumbersAndRemarks() bool {
 	values = slices.DeleteFunc(values, func(text string) bool {
 		return schemas.IsRemark(text) && (!isReferences(text) || isGap(text))
 	})
-	return len(values) > max(fewIDs, all/2) && !slices.ContainsFunc(values,
-		func(text string) bool { return hasLeadingZero(text) || !p.probe.Accepts(numeric.schema, text) })
+	misfits := func(text string) bool {
+		return kind == schemas.Numeric && hasLeadingZero(text) || !p.probe.Accepts(wanted.schema, text)
+	}
+	return len(values) < all && len(values) > max(fewIDs, all/2) &&
+		!slices.ContainsFunc(values, misfits)
 }

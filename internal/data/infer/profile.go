@@ -84,14 +84,14 @@ type profile struct {
 	oneDay    bool           // whether the column is the constant date of a daily export
 	personal  string         // the kind of personal data in the column, if any
 	// withheld is true if values were omitted from the categories because they look personal.
-	withheld      bool
-	mostlyNumbers bool // whether the column is ignored because a few values are not numbers
-	listsRange    bool // whether the categories are a range of integers, and not values from rows
-	namesNodes    bool // whether the column says which node each row belongs to
+	withheld   bool
+	listsRange bool // whether the categories are a range of integers, and not values from rows
+	namesNodes bool // whether the column says which node each row belongs to
 	role
 	kind         schemas.Kind // the kind that the caller chose, if any
 	unlisted     bool         // whether the caller wanted a category, but got a hashed id
 	vouched      bool         // whether the caller overrode the guess that the values are people's names
+	hasRemarks   bool         // whether any were hidden
 	hidesRemarks bool         // whether remarks count as missing; see schemas.IsRemark
 	score        float64      // see Summary.Score
 
@@ -168,6 +168,7 @@ func (p *profile) observe(text string) error {
 		return nil
 	}
 	if p.hidesRemarks && schemas.IsRemark(text) {
+		p.hasRemarks = true
 		return nil
 	}
 	p.cell = text

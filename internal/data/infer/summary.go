@@ -11,8 +11,9 @@ type Summary struct {
 	Pending  map[string]int // the rows with each value of --pending, which Counts omits
 	Empty    int            // rows without a value
 	// Score is the fraction of the label's variation that the column explains alone, or NaN.
-	Score                            float64
-	Dates, Numbers, Unique, Personal bool
+	Score                   float64
+	Dates, Unique, Personal bool
+	NamedAsKey              bool // the name suggests an id, and not a row number
 }
 
 // summaries describes the columns, or returns nil if the files could not be read.
@@ -24,9 +25,10 @@ func (c *collection) summaries() (all []Summary) {
 	for _, column := range c.columns {
 		p := cmp.Or(column.all, cmp.Or(column.in...))
 		s := Summary{Name: column.name, Examples: cmp.Or(column.in...).distinct(examples),
-			Score: p.score, Dates: p.isDates(), Numbers: isNumbers(p), Personal: p.personal != "",
-			Pending: map[string]int{},
-			Unique:  column.every(func(p *profile) bool { return p.unique })}
+			Score: p.score, Dates: p.isDates(), Personal: p.personal != "",
+			NamedAsKey: (p.header.ID || p.header.Reference) && !rowNumbers.MatchString(p.name),
+			Pending:    map[string]int{},
+			Unique:     column.every(func(p *profile) bool { return p.unique })}
 		if column.every(func(p *profile) bool { return p.words != nil }) {
 			s.Counts = map[string]int{}
 		}

@@ -58,6 +58,10 @@ func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounte
 	column, label := &s.Columns[schemas.ColumnIndex(s, p.name)], p.name == s.Label
 	if column.OneOf != nil {
 		listNegatives(out, p, counter)
+		yes := column.OneOf[0]
+		if c.guessesYes && !p.public && !p.mayDisclose(yes, counter.count(p, yes), MinDraftOwners, true) {
+			out.local = append(out.local, p.name)
+		}
 		return
 	}
 	var listed, withheld []string

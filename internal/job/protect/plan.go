@@ -168,7 +168,8 @@ func CheckInherited(p fedavg.Privacy, inherits bool) error {
 	case !inherits || !p.Protects():
 	case p.User == "":
 		return setting.Errorf("privacy", ": the rows of a group depend on each other through inherit "+
-			"or replaceGroups, so they must be protected together; set user to the owner column")
+			"or replaceGroups, so they must be protected together; set user to the owner column, or "+
+			"import the rows with a schema that has neither key")
 	case p.Window > 0:
 		return setting.Errorf("window", " cannot be used with inherit or replaceGroups, because a "+
 			"group's rows may arrive on different days; remove window")

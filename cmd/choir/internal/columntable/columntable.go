@@ -51,7 +51,7 @@ type Column struct {
 
 	Examples  []string `json:"-"`
 	LaterDate bool     `json:"-"` // the column is left out only because it may be known too late
-	Revealing bool     `json:"-"` // see infer.Reveals
+	Revealing bool     `json:"-"` // the column is probably known only afterwards
 	Suspect   string   `json:"-"` // why the input may be known only afterwards
 }
 

@@ -44,7 +44,8 @@ func labelValues(
 	label *schemas.Column, cells infer.Summary, rows int, positive string,
 ) (values []Value) {
 	// Dates, amounts and the like are examples of cells, and not outcomes to review.
-	listed := !cells.Personal && !label.Filled && label.Kind != schemas.Numeric &&
+	listed := !cells.Personal && (!label.Filled || len(cells.Counts) <= 2) &&
+		label.Kind != schemas.Numeric &&
 		(label.Kind == schemas.Boolean || len(cells.Counts) <= MaxValues)
 	others := map[Meaning]int{}
 	for _, text := range ByFrequency(cells.Counts) {

@@ -55,7 +55,8 @@ func (t *Table) Print(w io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(w, "SCORE is the share of the label's variation that a column explains alone.\n"+
-		"To correct the table, use --ignore, --keep, --kind, --time, --key, --group or --owner.\n\n")
+		"To correct the table, use --ignore, --keep, --kind, --time, --key, --group, --inherit or "+
+		"--owner.\n\n")
 	values := cli.NewDataTable("LABEL VALUE", "ROWS", "MEANING")
 	for _, v := range t.Values {
 		values.Add(format.OneLine(v.Text), v.Rows, v.Meaning)

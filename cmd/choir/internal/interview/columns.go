@@ -5,11 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 )
+
+const yes, no = "yes", "no"
 
 var none = []string{infer.None}
 
@@ -33,16 +36,21 @@ func (v *interview) summary(name string) (infer.Summary, bool) {
 }
 
 // askRole asks which columns have a role. It returns no flag if the user agrees with the draft.
+// The proposal defaults to the draft's choice.
 func (v *interview) askRole(role columntable.Role, flag string, q question) ([]Flag, error) {
 	if v.Given(flag) {
 		return nil, nil
 	}
-	q.options, q.proposal = v.columns(nil), v.current.Table.Named(role)
-	if q.proposal == nil {
-		q.proposal = none
+	drafted := v.current.Table.Named(role)
+	if drafted == nil {
+		drafted = none
 	}
+	if q.proposal == nil {
+		q.proposal = drafted
+	}
+	q.options = v.columns(nil)
 	answer, err := v.ask(q)
-	if slices.Equal(answer, q.proposal) {
+	if slices.Equal(answer, drafted) {
 		return nil, nil
 	}
 	return flagsFor(flag, answer), err
@@ -59,13 +67,17 @@ func (v *interview) askTime() ([]Flag, error) {
 }
 
 func (v *interview) askKey() ([]Flag, error) {
-	unique := v.columns(func(c infer.Summary) bool { return c.Unique && c.Empty == 0 })
+	q := question{text: "Which columns identify a row, also in later exports?", words: none,
+		several: true}
+	isUnique := func(c infer.Summary) bool { return c.Unique && c.Empty == 0 }
+	unique := v.columns(isUnique)
 	if unique != nil && v.current.Table.Named(columntable.Key) == nil && !v.Given("key") {
-		fmt.Fprintf(v.Out, "These columns never repeat a value: %.200s.\n",
-			format.OneLine(strings.Join(unique, ", ")))
+		fmt.Fprintf(v.Out, "These columns never repeat a value: %.200s. A number that restarts in each "+
+			"export is no key.\n", format.OneLine(strings.Join(unique, ", ")))
+		ids := v.columns(func(c infer.Summary) bool { return isUnique(c) && c.NamedAsKey && !c.Personal })
+		q.proposal = append(ids, infer.None)[:1]
 	}
-	return v.askRole(columntable.Key, "key", question{words: none, several: true,
-		text: "Which columns identify a row, also in later exports?"})
+	return v.askRole(columntable.Key, "key", q)
 }
 
 // askGroup asks only if there is no key, because the group then lets exports overlap.
@@ -89,12 +101,46 @@ const (
 	strongScore                = .01
 )
 
-// askInputs asks about the strongest inputs, the suspects of the leakage check and the later dates.
+// askPersonal offers the columns that help, but are left out because they look personal.
+func (v *interview) askPersonal() (flags []Flag, err error) {
+	q := question{text: "Which of them are not personal, and are known before the prediction?",
+		words: none, several: true, proposal: none}
+	list := cli.NewDataTable("#", "COLUMN", "SCORE", "EXAMPLES")
+	for _, c := range v.current.Table.Columns {
+		own, _ := v.summary(c.Name)
+		settled := question{options: v.Confirmed}.find(c.Name) != "" ||
+			slices.Contains(v.flags, Flag{"ignore", c.Name})
+		if own.Personal && !own.Dates && c.Has(columntable.LeftOut) && c.Strength() >= strongScore &&
+			c.Suspect == "" && !settled {
+			q.options = append(q.options, c.Name)
+			list.Add(len(q.options), format.OneLine(c.Name), c.ScoreText(), v.examples(c.Examples))
+		}
+	}
+	if q.options == nil {
+		return nil, nil
+	}
+	fmt.Fprintln(v.Out, "\nThese columns are left out because they look personal:")
+	if err := list.Print(v.Out, ""); err != nil {
+		return nil, err
+	}
+	names, err := v.ask(q)
+	if err != nil || slices.Equal(names, none) {
+		return nil, err
+	}
+	public, err := v.ask(question{words: []string{yes, no}, proposal: []string{no},
+		text: "May other parties see all of their values? Trees need that for rare ones and for names."})
+	if slices.Contains(public, yes) {
+		flags = flagsFor("public-values", names)
+	}
+	return append(flagsFor("keep", names), flags...), err
+}
+
+// askInputs asks about the strongest inputs, the findings of the leakage check and the later dates.
 // It also asks about texts, which have no score.
 func (v *interview) askInputs() (flags []Flag, err error) {
 	columns := v.current.Table.Unconfirmed(v.Confirmed)
 	for _, c := range v.current.Table.Columns {
-		if c.LaterDate {
+		if c.LaterDate || c.Suspect != "" && c.Has(columntable.LeftOut) {
 			columns = append(columns, c)
 		}
 	}
@@ -113,7 +159,7 @@ func (v *interview) askInputs() (flags []Flag, err error) {
 			return nil, err
 		case !changes:
 			flags, confirmed = append(flags, v.confirm(c)...), confirmed+1
-		case !c.LaterDate:
+		case !c.Has(columntable.LeftOut):
 			flags = append(flags, Flag{"ignore", c.Name})
 		}
 	}
@@ -121,7 +167,6 @@ func (v *interview) askInputs() (flags []Flag, err error) {
 }
 
 func (v *interview) askChanges(c columntable.Column) (bool, error) {
-	const yes, no = "yes", "no"
 	q := question{text: "Can " + c.Name, words: []string{yes, no}, proposal: []string{no}}
 	if c.Score != nil {
 		q.text += " (score " + c.ScoreText() + ")"

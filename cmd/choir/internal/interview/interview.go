@@ -54,7 +54,7 @@ func Run(ctx context.Context, c Config) ([]Flag, error) {
 		return nil, err
 	}
 	for _, question := range []func() ([]Flag, error){
-		v.askLabel, v.askTime, v.askKey, v.askGroup, v.askCustomer, v.askInputs,
+		v.askLabel, v.askTime, v.askKey, v.askGroup, v.askCustomer, v.askInputs, v.askPersonal,
 	} {
 		if err := v.settle(question); err != nil {
 			return nil, err

@@ -101,7 +101,8 @@ func (v *interview) askValues(
 			return nil, err
 		}
 	}
-	if v.Given("pending") || len(values) <= 2 || slices.Contains(flags, Flag{Name: baskets}) {
+	binary := len(values)+min(label.Empty, 1) <= 2
+	if v.Given("pending") || binary || slices.Contains(flags, Flag{Name: baskets}) {
 		return flags, nil
 	}
 	pending, err := v.ask(question{text: "Which values mean that the outcome is not known yet?",

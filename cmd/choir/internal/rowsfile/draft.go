@@ -9,12 +9,14 @@ import (
 	"unicode"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/names"
+	"choir.example/internal/workflow/tryout/leakage"
 )
 
 // Drafted is a schema that was inferred from a data file, with its YAML text and the format options
@@ -51,7 +53,15 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 	printWarnings(later, d)
 	noteLanguages(d, found, file, d.How)
 	from.finish(later, d, guessedPositive(how, d.How))
-	if _, err := from.showColumns(t, d, d.How.Positive, nil); err != nil {
+	read := flags.withDetected(from.Format, d.How)
+	var openRows *leakage.Report
+	if from.Review != nil {
+		openRows, err = from.Review(from, later, d, []shopsfile.Shop{{File: path, Read: read}})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if _, err := from.showColumns(t, d, d.How.Positive, openRows); err != nil {
 		return nil, err
 	}
 	fmt.Fprint(t.Err, &messages)
@@ -59,7 +69,7 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)
 	}
 	text, err := draftText(d, filepath.Base(path))
-	return &Drafted{d, text, flags.withDetected(from.Format, d.How)}, err
+	return &Drafted{d, text, read}, err
 }
 
 // finish gives a draft the settings of a new table and its comments, and prints its notes. See

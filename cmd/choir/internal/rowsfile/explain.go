@@ -18,7 +18,8 @@ func (from SchemaSource) showColumns(
 ) (*columntable.Table, error) {
 	table := columntable.New(d, *from.summaries, positive)
 	for i, c := range table.Columns {
-		table.Columns[i].Suspect = openRows.Doubt(c.Name)
+		reason, strong := openRows.Doubt(c.Name)
+		table.Columns[i].Suspect, table.Columns[i].Revealing = reason, c.Revealing || strong
 	}
 	if from.Show != nil {
 		return table, from.Show(table)
@@ -76,6 +77,9 @@ func (from SchemaSource) printGaps(t *cli.Terminal, d *infer.Draft) {
 	case !schemas.MergesFiles(s) && from.Key == nil:
 		notes = append(notes, "the schema has no key, so later exports must not overlap; choose one "+
 			"with --key")
+	case !updates && from.Key == nil:
+		notes = append(notes, "the schema has no key, so equal rows of different files count as one; "+
+			"choose one with --key")
 	}
 	if ownerNames(s) == nil && from.Owner != infer.None && !s.NoCustomers {
 		notes = append(notes, "the schema has no owner column, so a customer's rows cannot be erased; "+

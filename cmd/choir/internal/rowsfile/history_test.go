@@ -61,12 +61,12 @@ func TestDraftsChooseAHistory(t *testing.T) {
 		want, not     string // parts of the schema, the notes or the error; "|" separates those wanted
 	}{
 		"a node for each store": {file: sales, nodesBy: "store", not: "sku1",
-			want: "{by: [item], number: discount, horizon: 1d, step: 1d}|key is date and item and store"},
+			want: "{by: [item], number: discount, horizon: 1d, step: 1d}|name: store, kind: category, categories: [s0, s1, s2], key: true"},
 		"one node":        {file: sales, want: "by: [item+store]", not: "s1"},
 		"grouped nodes":   {file: seriesFile(101, 2, daily), nodesBy: "store", want: "by: [store+item]"},
 		"one series each": {file: seriesFile(3, 1, daily), nodesBy: "store", want: "by: [node]"},
 		"hours": {file: seriesFile(1, 1, stepping(0, 0, 1, time.RFC3339)),
-			flags: DraftFlags{Horizon: "12"}, want: "horizon: 12h, step: 1h|the key is date:"},
+			flags: DraftFlags{Horizon: "12"}, want: "horizon: 12h, step: 1h|time, key"},
 		"local days": {file: seriesFile(1, 4, stepping(0, 1, 0, time.RFC3339)), want: "step: 1d"},
 		"weeks": {file: seriesFile(1, 4, stepping(0, 7, 0, "20060102")),
 			flags: DraftFlags{Horizon: "14d"}, want: "horizon: 14d, step: 7d"},

@@ -30,7 +30,7 @@ func (from *SchemaSource) Interview(
 			"save the rows to a file")
 	}
 	flags, err := interview.Run(ctx, interview.Config{In: os.Stdin, Out: t.Err, Given: from.has,
-		Label: from.Draft.Label, Confirmed: from.Confirmed(),
+		Label: from.Draft.Label, Confirmed: append(from.Confirmed(), from.Ignore...),
 		Draft: func(flags []interview.Flag) (interview.Draft, error) {
 			return from.with(flags).draftQuietly(shops)
 		}})
@@ -55,6 +55,8 @@ func (from SchemaSource) draftQuietly(shops []shopsfile.Shop) (d interview.Draft
 		return nil
 	}
 	if shops == nil {
+		// A party's draft excludes nothing by itself, so the check only supplies proposals.
+		from.Review, from.keepLate = SchemaSource.CheckLeakage, true
 		_, err = Draft(quiet, from)
 	} else {
 		_, err = DraftShared(quiet, shops, from)
@@ -68,7 +70,7 @@ func (from *SchemaSource) field(flag string) any {
 		"dates": &from.Flags.Dates, "pending": &from.Pending, "filled": &from.Filled,
 		"since": &from.Since, "baskets": &from.Baskets, "time": &from.Time, "key": &from.Key,
 		"group": &from.Group, "owner": &from.Owner, "keep": &from.Keep, "ignore": &from.Ignore,
-		"kind": &from.Kind}[flag]
+		"kind": &from.Kind, "public-values": &from.PublicValues}[flag]
 }
 
 func (from *SchemaSource) has(flag string) bool {

@@ -167,7 +167,7 @@ func TestFilesThatDifferOrAgreeTooMuch(t *testing.T) {
 		warned, not string
 	}{
 		{files: []string{with("price", cycle("1.5 2.5")), with("Preis", cycle("1.5 2.5"))},
-			warned: `add aliases: ["Preis"] to the column price, and try again with --schema`},
+			warned: `another name there, add that to its aliases`},
 		{files: []string{with("price", cycle("1.5 2.5")), kinds("hats bags")}, not: "aliases"},
 		{files: []string{kinds("hats bags"), kinds("Hats shoes"), kinds("帽子 鞋")},
 			warned: "c.csv: column kind has no value in common", not: "b.csv: column kind"},

@@ -322,7 +322,7 @@ func TestKeyOfAChain(t *testing.T) {
 				t.Fatal(err)
 			}
 			key, warned := "", "no key"
-			if d.Schema.ReplaceGroups {
+			if schemas.GroupIndex(d.Schema) >= 0 {
 				warned = ""
 			}
 			if keys := schemas.NewKeys(d.Schema); keys != nil {

@@ -94,7 +94,7 @@ type SchemaSource struct {
 	Encoder string // optional encoder for all text columns: a hub model or a directory
 	Out     string // directory that the schema will be written to
 	Dated   bool   // keep a date column even if a few of its values are invalid
-	// ForTable makes Draft set the key, the owner column and the shareable lists, like DraftShared.
+	// ForTable makes Draft set the key and the owner column, like DraftShared.
 	ForTable bool
 	// NoCustomers makes Draft declare that the rows describe no customers.
 	NoCustomers bool
@@ -102,7 +102,7 @@ type SchemaSource struct {
 	Open     []string // files of open rows, for CheckLeakage
 	keepLate bool     // CheckLeakage only warns
 
-	// Review, if not nil, is called by DraftShared before it explains the schema and formats it as
+	// Review, if not nil, is called before the table of columns is shown and the schema becomes
 	// text. The shops have their format options by then. It may change an inferred draft.
 	Review func(SchemaSource, *cli.Terminal, *infer.Draft, []shopsfile.Shop) (*leakage.Report, error)
 	// Show, if not nil, receives the table of columns, which otherwise goes to standard error.

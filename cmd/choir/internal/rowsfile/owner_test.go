@@ -50,7 +50,7 @@ func TestOwnerOfAChain(t *testing.T) {
 			return fmt.Sprintf("C%d,%d.5,%v", 7000+3*i, i%50, i%3 == 0)
 		})}, owner: "customer_id", has: "owner: true, key: true"},
 		"two candidates": {files: []string{two}, owner: "user_id",
-			warned: `"account" may also identify`},
+			warned: "left out"},
 		"one of two": {flag: "account", files: []string{two}, owner: "account"},
 		"none": {flag: "none", files: []string{customers},
 			has: "# - {name: customer_id, owner: true}"},

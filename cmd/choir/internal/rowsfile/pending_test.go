@@ -34,6 +34,16 @@ func TestDraftListsStatuses(t *testing.T) {
 		"a rare status": {files: rare, positive: "lost",
 			want: all(`noneOf: \[paid\]`, `warning: .*treats as pending.*"divorced"`),
 			not:  all(`#.*divorced`)},
+		"counts": {files: all(orderLines("status", cycle("paid lost open"))), label: "status",
+			flags: open, want: all(`\nopen +100 +pending`), not: all(`\(empty\)`, "skipping")},
+		"pending rows without an id": {label: "status", flags: open, wantJoint: all(`order_id +key`),
+			files: all(orderLines("order_id,status", func(i int) string {
+				return cmp.Or(onlyIf(i%9 == 0, ",open"), from("A%d,", 7000)(i)+cycle("paid lost")(i))
+			}))},
+		"a guess that one customer has": {label: "status", wantJoint: all("not for other parties"),
+			files: all(orderLines("customer_id,status", func(i int) string {
+				return cmp.Or(onlyIf(i%9 == 0, "C1,insolvent"), from("C%d,paid", 2)(i%40))
+			}))},
 		"a public status": {files: rare, positive: "lost", flags: DraftFlags{PublicValues: all("back")},
 			want: all(`noneOf: \[divorced, paid\]`)},
 		"only rare negatives": {files: all(labelled("lost") + "3.25,moved\n4.25,ill\n"), positive: "lost",

@@ -63,10 +63,11 @@ func (p *pendingRows) warnings(file string, s *schemas.Schema) []string {
 		all = append(all, "others ("+format.Count(n, "row")+")")
 	}
 	again := "import the rows again"
-	if !s.Keyed() {
+	if !schemas.MergesFiles(s) {
 		again = "delete and repeat the import"
 	}
 	return []string{fmt.Sprintf("%s: column %s: unlisted values count as pending: %s; add each to "+
 		"oneOf (yes), noneOf (no) or pending in the schema file; on a node, then run choir data schema "+
-		"FILE and %s", file, s.Label, strings.Join(all, ", "), again)}
+		"FILE and %s. Until then, a stored row keeps its earlier outcome", file, s.Label,
+		strings.Join(all, ", "), again)}
 }

@@ -162,7 +162,7 @@ func (f *rowReader) allowsOpenRows() bool { return f.schema.Grow || f.schema.Lab
 
 // keepsPending reports whether the current row is pending, and is delivered nevertheless.
 func (f *rowReader) keepsPending() bool {
-	return f.pending.cell != "" && f.fields.config.keepPending
+	return f.pending.cell != "" && f.lacksKey == "" && f.fields.config.keepPending
 }
 
 // rowInfo is the metadata that the caller receives with a row.
@@ -251,7 +251,7 @@ var (
 func (f *rowReader) finishRow(row schemas.Row) error {
 	err := f.setEnds(row)
 	// A row that is skipped for lack of a label needs no key.
-	if err == nil && f.lacksKey != "" && (f.keepsPending() || !math.IsNaN(row[f.places[f.label]])) {
+	if err == nil && f.lacksKey != "" && !math.IsNaN(row[f.places[f.label]]) {
 		return f.columnError(f.lacksKey, errNoKey)
 	}
 	return err

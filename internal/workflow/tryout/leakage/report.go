@@ -3,6 +3,7 @@ package leakage
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"choir.example/internal/present/format"
@@ -123,14 +124,16 @@ func (r *Report) Warnings() (all []string) {
 	return all
 }
 
-// Doubt says why an input may be known only afterwards, or returns "". r may be nil.
-func (r *Report) Doubt(input string) string {
-	for _, f := range cmp.Or(r, &Report{}).Suspects {
-		if f.Column == input {
-			return f.Reason
+// Doubt says why a column may be known only afterwards, or returns "". `strong` is true unless the
+// column is only a suspect. r may be nil.
+func (r *Report) Doubt(column string) (reason string, strong bool) {
+	r = cmp.Or(r, &Report{})
+	for _, f := range slices.Concat(r.Excluded, r.Kept, r.Suspects) {
+		if f.Column == column {
+			return f.Reason, f.verdict == late
 		}
 	}
-	return ""
+	return "", false
 }
 
 func columnsOf(findings []Finding) string {

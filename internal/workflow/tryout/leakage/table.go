@@ -37,6 +37,8 @@ type row struct {
 	cells []cell
 	time  float64 // Unix seconds, or NaN
 	shop  string  // empty if unknown
+	// pending says that the label is. If its value is merely unlisted, the row may well be closed.
+	pending, unlisted bool
 }
 
 type cell struct {
@@ -69,8 +71,8 @@ func readTable(s *schemas.Schema, inputs []schemas.Column, c Config) (*table, er
 		immature := schemas.Immature(s, rows, func(r *row) float64 { return r.time })
 		for _, r := range rows {
 			r.shop = cmp.Or(r.shop, file.Path)
-			isOpen := !t.label.Filled && t.label.value(r) == empty
-			if isOpen && len(c.Open) == 0 {
+			isOpen := r.pending || !t.label.Filled && t.label.value(r) == empty
+			if isOpen && !r.unlisted && len(c.Open) == 0 {
 				t.open = append(t.open, r)
 			} else if !isOpen && !immature(r) {
 				t.labelled = append(t.labelled, r)
@@ -155,6 +157,8 @@ func (t *table) parseLine(probes []*parse.Probe, texts []string) *row {
 		switch {
 		case c == t.time:
 			r.time = number
+		case c == t.label && schemas.IsPending(&c.Column, texts[k]) && !probes[k].IsMissing(texts[k]):
+			r.pending, r.unlisted = true, !schemas.Declares(&c.Column, texts[k])
 		case c == t.shop:
 			r.shop = strings.Clone(text)
 		case c.Since != "":

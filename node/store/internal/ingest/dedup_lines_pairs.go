@@ -185,6 +185,12 @@ func (p *linePairs) pairSet(grouped bool) (err error) {
 		return nil
 	default:
 		p.pairBy(inputs, 0, 0)
+		if len(p.file) == 0 && len(p.stored) > 0 { // a cut order with new outcomes
+			p.partial++
+			break
+		}
+		// A different line without a label must not inherit a stored outcome.
+		p.file = slices.DeleteFunc(p.file, func(l line) bool { return l[lineLabel]&lineOpen != 0 })
 		if p.items {
 			p.pairBy(label, 0, 0)
 		}

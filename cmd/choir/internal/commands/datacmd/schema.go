@@ -155,7 +155,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if schemas.LogsPredictions(schema) {
 		fmt.Fprintln(t.Out, "logPredictions: true; the node keeps each key's first prediction")
 	}
-	if schema.ReplaceGroups && schemas.CanReplaceGroups(schema) {
+	if schemas.MergesLines(schema) {
 		fmt.Fprintln(t.Out, "replaceGroups: true; a file replaces the stored rows of its groups")
 	}
 	if schema.Grow {

@@ -64,7 +64,7 @@ func describeImports(table *schemas.Schema) (lines []string) {
 		lines = append(lines, "rows with a pending label are stored, but do not train ("+
 			rowsfile.ColumnValues(label)+")")
 	}
-	if table.ReplaceGroups && schemas.CanReplaceGroups(table) {
+	if schemas.MergesLines(table) {
 		lines = append(lines, "a file replaces the stored rows of its groups")
 	}
 	return lines
