@@ -153,7 +153,7 @@ func (p *profile) applyRole() {
 	switch {
 	case p.group:
 		p.column = schemas.Column{Name: p.name, Group: true}
-		p.ignored, p.optional, p.note = identifiesEvents, false, ""
+		p.ignored, p.optional = identifiesEvents, false
 		// A column called "Name" may hold the names of orders.
 		if p.header.Name {
 			p.personal = ""

@@ -1,7 +1,6 @@
 package infer
 
 import (
-	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -60,21 +59,17 @@ func (p *profile) detectCodes(rows int) {
 		}
 		return
 	}
-	named := h.ID || h.Class || h.Cycle && p.high <= longestCycle
-	if !named && (!h.Code && !h.Item || smooth(frequencies(p.sampled(schemas.Numeric)))) {
+	if !h.ID && !h.Class && !h.Code && !h.Item && (!h.Cycle || p.high > longestCycle) {
 		return
 	}
+	dense := p.high-p.low < 3*float64(len(p.words))
 	switch short := p.low >= -1 && p.high <= shortCode; {
-	case short && p.high-p.low < 3*float64(len(p.words)):
+	case short && dense:
 		p.listRange()
 	case (short || (h.Code || h.Item) && len(p.words) <= manyCodes) && p.asCategory(rows):
-	case h.ID, h.Item, h.Code && p.high-p.low < 3*float64(len(p.words)):
+	case h.ID, h.Item, h.Code && dense:
 		p.asHashedID(rows)
-	default:
-		p.note = "if these numbers are codes rather than quantities, pass --kind COLUMN=category"
-		return
 	}
-	p.note = joinNotes("the numbers are treated as codes", p.note)
 }
 
 // listRange makes the column a category that lists every integer from its minimum to its maximum.
@@ -93,29 +88,6 @@ func (p *profile) listRange() {
 			p.column.Open = true
 		}
 	}
-}
-
-func frequencies(numbers []float64) map[float64]float64 {
-	counts := map[float64]float64{}
-	for _, x := range sortedNumbers(numbers) {
-		counts[x]++
-	}
-	return counts
-}
-
-// smooth reports whether the frequencies of the numbers vary widely but are similar for adjacent
-// numbers, as is typical of counts and ages.
-func smooth(counts map[float64]float64) bool {
-	var pairs, sum, squares, products float64
-	for _, x := range slices.Sorted(maps.Keys(counts)) {
-		if counts[x+1] > 0 {
-			a, b := math.Log(counts[x]), math.Log(counts[x+1])
-			pairs, sum, squares, products = pairs+1, sum+(a+b)/2, squares+(a*a+b*b)/2, products+a*b
-		}
-	}
-	mean := sum / pairs
-	variance, covariance := squares/pairs-mean*mean, products/pairs-mean*mean
-	return pairs >= 8 && variance > .5 && covariance > .65*variance
 }
 
 // longTail reports whether the column is so right-skewed that it should be log-transformed.

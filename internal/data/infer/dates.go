@@ -203,7 +203,7 @@ func (d *drafter) measureFrom(p, when *profile) {
 		return
 	}
 	p.asElapsed(offsets)
-	p.column.Since, p.note = when.name, ""
+	p.column.Since = when.name
 	p.measured = d.sampledOffsets(p, when)
 	if offsets[len(offsets)-1] > 0 || d.typicalOffset(p, when) == 0 {
 		p.ignored, p.suggested = fmt.Sprintf("the date is not always before %s, so it may be known "+

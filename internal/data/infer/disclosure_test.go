@@ -13,7 +13,7 @@ import (
 
 func partyDraft(text, label string, choices Choices) (*Draft, error) {
 	return FromOneFile("", File{Name: "a.csv", Reader: strings.NewReader(text)},
-		JointOptions{DraftOptions: DraftOptions{Label: label}, Choices: choices, Identify: true})
+		JointOptions{DraftOptions: DraftOptions{Label: label}, Choices: choices})
 }
 
 // withRareValues returns orders in which the columns sku and kind have values whose names say how

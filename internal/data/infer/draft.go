@@ -35,7 +35,7 @@ type Draft struct {
 	Rows    int               // number of rows read
 	Skipped validate.Skipped  // invalid rows that were skipped
 	Labels  []string          // other columns that could be the label
-	Notes   map[string]string // notes for the user to review, by column name
+	Notes   map[string]string // comments for the schema file, by column name
 	Ignored []Ignored         // the columns in Schema.Ignore, with reasons
 	Parts   []schemas.Column  // additional columns that could be derived from the time column
 
@@ -45,9 +45,9 @@ type Draft struct {
 	Warnings []string // warnings that the user should read before using the schema
 	Remarks  []string // notes for the terminal only; they may quote values that the schema omits
 
-	// Key and Owner suggest the key columns and the owner column. Neither is applied to the schema,
-	// and either may be empty. `Key` lists the columns that seem to identify a row. `Owner` is an
-	// ignored column that seems to identify the row's customer.
+	// [FromReader] and [FromFile] only suggest the key and the owner column, and either may be empty.
+	// `Key` lists the columns that seem to identify a row. `Owner` is an ignored column that seems to
+	// identify the row's customer.
 	Key   []string
 	Owner string
 
@@ -82,7 +82,9 @@ type Ignored struct {
 // is bounded regardless of the file's length. The schema lists no values that look like personal
 // data. It is for local use, so it lists all classes and items, however rare.
 func FromReader(f readers.Format, r io.Reader, name string, how readers.CSV) (*Draft, error) {
-	return FromOneFile(f, File{name, stream{r}, how}, JointOptions{Choices: Choices{Group: None}})
+	c := newCollection(f, []File{{name, stream{r}, how}}, JointOptions{Choices: Choices{Group: None}})
+	c.suggests = true
+	return c.draftOne()
 }
 
 // stream is a file that can be read only once.
@@ -96,7 +98,9 @@ func (stream) Seek(int64, int) (int64, error) { return 0, errors.ErrUnsupported 
 func FromFile(
 	f readers.Format, r io.ReadSeeker, name string, how readers.CSV, want DraftOptions,
 ) (*Draft, error) {
-	return FromOneFile(f, File{name, r, how}, JointOptions{DraftOptions: want})
+	c := newCollection(f, []File{{name, r, how}}, JointOptions{DraftOptions: want})
+	c.suggests = true
+	return c.draftOne()
 }
 
 // profileFile builds the column profiles of a file. Whenever it detects a format option, such as
@@ -215,10 +219,8 @@ func (d *drafter) draft() (*Draft, error) {
 	}
 	if len(label.column.Categories) > 0 && !label.namesItems() &&
 		(label.withheld || label.mayBePersonal()) {
-		const warning = "the schema lists values of the label; make sure that none is a person's " +
-			"name or id"
-		label.note = joinNotes("warning: "+warning, label.note)
-		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", label.name, warning))
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: the schema lists values of the "+
+			"label; make sure that none is a person's name or id", label.name))
 	}
 	if err := d.setLabelDelay(out.Schema); err != nil {
 		return nil, err
@@ -246,7 +248,6 @@ func (d *drafter) draft() (*Draft, error) {
 	if err := out.Schema.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: cannot draft a schema: %w", d.name, err)
 	}
-	out.Owner = d.suggestOwner(out.Schema)
 	if err := d.validateFile(out); err != nil {
 		return nil, err
 	}
@@ -386,9 +387,6 @@ func (d *Draft) take(p *profile) {
 	}
 	p.column.Remarks = p.hasRemarks && isMeasured(p.column.Kind)
 	d.Schema.Columns = append(d.Schema.Columns, p.column)
-	if p.note != "" {
-		d.Notes[p.name] = p.note
-	}
 }
 
 // add adds a profile for a new column. The last argument is the expected total number of columns.

@@ -110,8 +110,7 @@ func TestDraftKinds(t *testing.T) {
 		text := column(c.value)
 		d := datatest.DraftOf(t, text, c.how)
 		got := d.Schema.Columns[0]
-		if d.Schema.Label != "y" || d.Schema.Columns[1].Kind != schemas.Category ||
-			!strings.Contains(d.Notes["y"], `--positive "ja"`) {
+		if d.Schema.Label != "y" || d.Schema.Columns[1].Kind != schemas.Category {
 			t.Errorf("%s: label %s", name, d.Schema.Label)
 		}
 		if s :=

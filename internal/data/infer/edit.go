@@ -26,7 +26,6 @@ func Exclude(d *Draft, name, why string) {
 			d.ignore(Ignored{Name: spelling, Why: why})
 		}
 		s.Columns = slices.Delete(s.Columns, k, k+1)
-		delete(d.Notes, name)
 	}
 	d.excludeFromHistory(name)
 }
@@ -35,6 +34,7 @@ func Exclude(d *Draft, name, why string) {
 func Reveals(d *Draft, column string) bool { return d.leakWarnings[column] != "" }
 
 func (d *Draft) withdrawLeakWarning(name string) {
+	delete(d.Notes, name)
 	d.Warnings = slices.DeleteFunc(d.Warnings,
 		func(w string) bool { return w == d.leakWarnings[name] })
 }

@@ -271,8 +271,7 @@ func TestDraftLabels(t *testing.T) {
 		}
 	}
 	if d := datatest.DraftFor(t, "km,minutes\n1.5,4.2\n3,\n2.5,7\n",
-		infer.DraftOptions{Label: "minutes"}); d.How.SkipBad != 0 ||
-		!strings.Contains(datatest.Shown(d), "1 row has no label") {
+		infer.DraftOptions{Label: "minutes"}); d.How.SkipBad != 0 {
 		t.Errorf("a row without a label: %+v, %s", d.How, datatest.Shown(d))
 	}
 	for want, message := range map[infer.DraftOptions]string{

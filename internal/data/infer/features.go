@@ -112,9 +112,6 @@ func (p *profile) listNodes(rows int) {
 		// Use the column as a feature. Let it accept unlisted values (an open category), because
 		// more shops may join later.
 		p.ignored, p.column.Open = "", true
-		p.note = joinNotes("the column identifies each row's node, so that models can distinguish "+
-			"the nodes",
-			p.note)
 	}
 }
 
@@ -138,9 +135,6 @@ func (p *profile) choose(explained float64, enough bool) {
 		p.asHashedID(0)
 		p.ignore("the column has many distinct values that do not help to predict the label")
 	}
-	if p.ignored == "" && p.column.Hashed {
-		p.note = joinNotes(p.note, "hashed, so that the schema lists no values")
-	}
 }
 
 // warnOfLeak warns of label leakage if the column predicts the label well on its own.
@@ -151,7 +145,7 @@ func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
 	}
 	text := fmt.Sprintf("possible label leakage: this column alone explains %.0f %% of the label's "+
 		"variation; ignore the column unless its value is known at prediction time", 100*explained)
-	p.note = joinNotes("warning: "+text, p.note)
+	out.Notes[p.name] = "warning: " + text
 	if out.leakWarnings == nil {
 		out.leakWarnings = map[string]string{}
 	}

@@ -36,7 +36,7 @@ func (c *collection) setHistory(all *drafter, out *Draft) error {
 	kind := s.LabelColumn().Kind
 	possible := when != nil && !when.clock && (kind == schemas.Boolean || kind == schemas.Numeric)
 	switch {
-	case slices.Contains(ch.History, None), !asked && (!possible || c.suggests && !c.forecast):
+	case slices.Contains(ch.History, None), !asked && !possible:
 		return nil
 	case !possible:
 		return usererr.WithHint(errors.New("--history and --horizon require a date column, and a label "+
@@ -86,7 +86,7 @@ func (c *collection) setHistory(all *drafter, out *Draft) error {
 			c.putSeriesFirst(out, c.seriesEntity(s, set))
 			c.warnOfAbsentZeros(out, set)
 		}
-		if set != nil && ch.Key == nil && !s.Keyed() && !c.suggests {
+		if set != nil && ch.Key == nil && !s.Keyed() {
 			c.setSeriesKey(out, append(named(c.options.NodesBy, when.name), set.Columns...))
 		}
 	}
@@ -196,7 +196,7 @@ func (c *collection) eventEntities(out *Draft, times []float64) (by []string) {
 	s := out.Schema
 	for _, one := range c.columns {
 		p, h, k := one.all, one.all.header, schemas.ColumnIndex(s, one.name)
-		owner := c.suggests && one.name == out.Owner || k >= 0 && s.Columns[k].Owner
+		owner := k >= 0 && s.Columns[k].Owner
 		listed := k >= 0 && s.Columns[k].Feature() && !s.Columns[k].Hashed
 		isID := entityNames.MatchString(p.name) ||
 			!listed && !h.Reference && !h.Contact && (h.Staff && !h.Name || h.ID && !h.Person)
@@ -270,13 +270,12 @@ func (c *collection) applyHistory(d *Draft, h *schemas.History) error {
 	}
 	for _, column := range d.Schema.Columns {
 		if column.Entity {
-			d.Notes[column.Name] = "stored as a hash to find earlier rows; the ids stay on the node"
 			d.withdrawLeakWarning(column.Name)
 		}
 		if column.Owner && slices.ContainsFunc(h.By, func(entity string) bool {
 			return slices.Contains(schemas.EntityColumns(d.Schema, entity), column.Name)
 		}) {
-			c.reviewOwnerEntity(d, c.column(column.Name))
+			c.warnOfDecimalIDs(d, c.column(column.Name))
 		}
 	}
 	return nil
@@ -294,13 +293,8 @@ func (c *collection) setEntity(d *Draft, column *sharedColumn) error {
 	case column.name == s.Label, column.all.kept, k >= 0 && s.Columns[k].Kind == schemas.Time:
 		return fmt.Errorf("column %s cannot be an entity, because it is the label, the time column or "+
 			"named in --keep", column.name)
-	case c.suggests && column.name == d.Owner:
-		c.setOwner(d, column)
 	case k < 0:
 		s.Columns = slices.Insert(s.Columns, 0, entity)
-		if column.name == d.Owner {
-			d.Owner = "" // the suggestion assumes an ignored column
-		}
 	case !s.Columns[k].Owner:
 		entity.Key, entity.Group = s.Columns[k].Key, s.Columns[k].Group
 		s.Columns[k] = entity

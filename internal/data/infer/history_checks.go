@@ -56,13 +56,8 @@ func (c *collection) putSeriesFirst(d *Draft, entity string) {
 		entity+","+strings.Join(by[:min(len(by), schemas.MaxEntities-1)], ",")))
 }
 
-// reviewOwnerEntity adapts the warnings to an owner column that is part of an entity.
-func (c *collection) reviewOwnerEntity(d *Draft, owner *sharedColumn) {
-	// All guests would share one history.
-	d.Warnings = slices.Clone(d.Warnings)
-	for i, warning := range d.Warnings {
-		d.Warnings[i] = strings.TrimSuffix(warning, guestHint)
-	}
+// warnOfDecimalIDs warns if the ids of an owner column with a history are written like 77.0.
+func (c *collection) warnOfDecimalIDs(d *Draft, owner *sharedColumn) {
 	// For several files, checkAll has warned already.
 	if len(c.files) == 1 && slices.ContainsFunc(c.cells(owner), schemas.WrittenAsFloat) {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s: ids have a decimal point, as in 77.0, "+

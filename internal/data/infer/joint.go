@@ -34,16 +34,13 @@ type JointOptions struct {
 	Schema  *schemas.Schema // the schema that the files must match; if nil, one is inferred
 	// AnyTime lets Choices.Time name a column without dates. The draft then chooses the time column.
 	AnyTime bool
-	// Identify makes [FromOneFile] set the key and the owner column, as [FromFiles] does.
-	Identify bool
 	// Forecast gives time series a history even if Choices has no horizon.
 	Forecast bool
 	// Summaries, if not nil, receives a description of the columns, even if no label can be chosen.
 	Summaries *[]Summary
 }
 
-// JointDraft is a draft schema that matches several files. Its key column and owner column are set
-// in the schema itself, so Draft.Key is empty.
+// JointDraft is a draft schema that matches several files.
 type JointDraft struct {
 	*Draft
 	Settings       []readers.CSV // the format options of each file
@@ -165,14 +162,10 @@ func (c *collection) draft() (*Draft, error) {
 		out.How = c.files[0].how
 	}
 	if c.suggests {
-		err = c.suggestIdentity(all, out)
-	} else {
-		err = c.setOwnerAndKey(all, out)
-	}
-	if err != nil {
+		c.suggestIdentity(all, out)
+	} else if err := c.setOwnerAndKey(all, out); err != nil {
 		return nil, err
-	}
-	if err := c.setHistory(all, out); err != nil {
+	} else if err := c.setHistory(all, out); err != nil {
 		return nil, err
 	}
 	c.setSplitBy(all, out.Schema)

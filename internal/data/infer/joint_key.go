@@ -47,14 +47,10 @@ func (c *collection) setKey(all *drafter, out *Draft) error {
 	for _, key := range c.keys(all, out.Schema) {
 		with := *out
 		with.Schema, with.Ignored = c.keyed(out, key)
-		if with.Schema.Validate() != nil || !c.identifies(key) || c.checkAll(&with) != nil {
-			continue
+		if with.Schema.Validate() == nil && c.identifies(key) && c.checkAll(&with) == nil {
+			*out = with
+			return nil
 		}
-		if slices.ContainsFunc(key, func(s *sharedColumn) bool { return s.name == with.Owner }) {
-			with.Owner = ""
-		}
-		*out = with
-		return nil
 	}
 	return c.checkAll(out)
 }
@@ -84,9 +80,6 @@ func (c *collection) setChosenKey(out *Draft) error {
 				Aliases: k.Aliases}
 			out.withdrawLeakWarning(k.Name)
 		}
-	}
-	if slices.ContainsFunc(key, func(s *sharedColumn) bool { return s.name == out.Owner }) {
-		out.Owner = ""
 	}
 	err := out.Schema.Validate()
 	if err == nil {

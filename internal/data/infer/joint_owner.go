@@ -10,8 +10,7 @@ import (
 )
 
 // The owner column identifies the customer to whom a row belongs, and is needed to erase that
-// customer's rows. A schema that is inferred from several files gets an owner column automatically.
-// For a single file, an owner column is only suggested, unless JointOptions.Identify is set.
+// customer's rows.
 
 // givenOwner returns the column that the caller named as the owner column, or nil.
 func (c *collection) givenOwner() *sharedColumn {
@@ -100,7 +99,7 @@ func (c *collection) chooseOwner(all *drafter, out *Draft) *sharedColumn {
 	for _, p := range all.customerColumns() {
 		switch {
 		case !slices.Contains(s.Ignore, p.name) && !p.group:
-			if p.name != s.Label && out.Owner == "" {
+			if p.name != s.Label && all.suggestOwner(s) == "" {
 				out.Warnings = append(out.Warnings, fmt.Sprintf("column %s seems to identify customers, but "+
 					"is used as a model input; to use it only as the customer id (the owner column) and not "+
 					"as an input, pass its name to --owner", p.name))
@@ -131,7 +130,6 @@ func (c *collection) setOwner(d *Draft, owner *sharedColumn) {
 		Group: owner.all.group, Inherit: Inherits(d, owner.name),
 		Aliases: c.otherNames(owner)})
 	d.Schema.Complete()
-	d.Owner = ""
 }
 
 // withoutIgnoring stops ignoring a column. It returns copies of the schema and of the list of
@@ -147,8 +145,6 @@ func (c *collection) withoutIgnoring(
 		func(c Ignored) bool { return slices.Contains(names, c.Name) })
 }
 
-const guestHint = ". To avoid this, give guest customers an id such as guest"
-
 // explainOwner warns of rows without an owner.
 func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	empty := all.rows
@@ -158,8 +154,8 @@ func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	}
 	if empty > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s. These rows are used for "+
-			"training, but have no customer id. A node with such rows can confirm only partial erasures",
-			owner.name, format.Count(empty, "row"))+guestHint)
+			"training, but have no customer id. A node with such rows can confirm only partial erasures; "+
+			"see docs/how-to/retention.md", owner.name, format.Count(empty, "row")))
 	}
 }
 

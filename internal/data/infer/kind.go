@@ -2,7 +2,6 @@ package infer
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -82,7 +81,6 @@ func (p *profile) handleConstant() {
 	switch {
 	case p.column.Kind == schemas.Time && p.isDay():
 		p.oneDay = true
-		p.note = same + "; if it is only the export date, move the column to the ignore list"
 	case p.column.Kind == schemas.Time, p.personal != "":
 		p.ignore(same)
 	default:
@@ -298,28 +296,8 @@ func (p *profile) asCategory(rows int) bool {
 	slices.SortFunc(words, compareNatural)
 	p.column = schemas.Column{Name: p.name, Kind: schemas.Category, Categories: words,
 		Open: covered < p.values}
-	p.withheld, p.note = withheld > 0, ""
-	if left := len(counts) - len(words); left > 0 {
-		p.note = fmt.Sprintf("%d rare or personal values are not listed and are treated as missing",
-			left)
-	}
-	p.noteMissingWords()
+	p.withheld = withheld > 0
 	return true
-}
-
-func (p *profile) noteMissingWords() {
-	if i := slices.IndexFunc(p.column.Categories, schemas.IsMissingWord); i >= 0 {
-		p.note = joinNotes(p.note, fmt.Sprintf("if %s marks a missing value, draft the schema again "+
-			"with --missing %[1]s", p.column.Categories[i]))
-	}
-}
-
-// joinNotes joins two notes with a semicolon. Either note may be empty.
-func joinNotes(a, b string) string {
-	if a == "" || b == "" {
-		return a + b
-	}
-	return a + "; " + b
 }
 
 const (

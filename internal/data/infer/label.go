@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 )
 
@@ -45,11 +44,6 @@ func (d *drafter) chooseLabel() (*profile, error) {
 		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, p.name, err)
 	}
 	p.column.Pending = slices.Clone(d.choices.Pending)
-	if n := p.missing(d.rows); n > 0 && !p.column.Filled && p.pending == nil &&
-		d.choices.LabelDelay == "" {
-		p.note = joinNotes(format.Plural(fmt.Sprint(n), "row has no label and is",
-			"rows have no label and are")+" skipped", p.note)
-	}
 	return p, nil
 }
 
@@ -223,7 +217,7 @@ func (p *profile) positive() string {
 // class.
 func (p *profile) asLabel(rows int, positive, items bool) error {
 	was, why := p.column, p.ignored
-	p.column, p.ignored, p.note = schemas.Column{Name: p.name, Required: true}, "", ""
+	p.column, p.ignored = schemas.Column{Name: p.name, Required: true}, ""
 	h := p.header
 	// If a column has many distinct integers, treat them as classes only if the column's name
 	// suggests classes. For example, the name "label" does. The name "target" does not, because
@@ -263,9 +257,6 @@ func (p *profile) listClasses(rows int, items bool) error {
 		return fmt.Errorf("expected numbers, or at most %d distinct values that repeat", schemas.MaxNames)
 	}
 	words := slices.SortedFunc(maps.Keys(p.counts()), compareNatural)
-	if p.fits(schemas.Numeric) {
-		p.note = "the numbers are treated as classes"
-	}
 	if items {
 		words = p.withoutPersonalItems(words)
 	}
@@ -275,14 +266,8 @@ func (p *profile) listClasses(rows int, items bool) error {
 		}
 	}
 	p.column.Kind, p.column.Categories = schemas.Category, words
-	p.noteMissingWords()
-	switch {
-	case len(words) > schemas.MaxCategories:
+	if len(words) > schemas.MaxCategories {
 		p.asItem()
-	case len(words) == 2:
-		p.note = fmt.Sprintf("to make the label boolean, pass --positive %.40q when drafting and when "+
-			"importing",
-			cmp.Or(p.positive(), words[0]))
 	}
 	return nil
 }
@@ -293,12 +278,9 @@ func (p *profile) withoutPersonalItems(items []string) []string {
 	const itemsPerOmission = 10
 	listed := slices.DeleteFunc(slices.Clone(items),
 		func(item string) bool { return p.personalValue(item) != "" })
-	omitted := len(items) - len(listed)
-	if omitted == 0 || omitted*itemsPerOmission > len(items) {
+	if (len(items)-len(listed))*itemsPerOmission > len(items) {
 		return items
 	}
-	p.note = joinNotes(p.note, format.Plural(fmt.Sprint(omitted),
-		"value looks like personal data and is", "values look like personal data and are")+" not listed")
 	return listed
 }
 

@@ -44,7 +44,7 @@ func (d *drafter) deriveLabel(p *profile) (derived bool, err error) {
 	default:
 		return false, nil
 	}
-	p.column.Required, p.ignored, p.note, d.how.Positive = true, "", "", ""
+	p.column.Required, p.ignored, d.how.Positive = true, "", ""
 	return true, err
 }
 

@@ -72,7 +72,7 @@ func (p *profile) applyKind(rows int) error {
 	if p.unusable != "" || p.lists || p.rounded && !isMeasured(p.kind) {
 		return errors.New(cmp.Or(p.ignored, "it contains lists, or numbers that have lost digits"))
 	}
-	p.column, p.note, p.measured = schemas.Column{Name: p.name, Kind: p.kind}, "", nil
+	p.column, p.measured = schemas.Column{Name: p.name, Kind: p.kind}, nil
 	switch {
 	case p.values == p.nullWords:
 		return errors.New("it has no such values")

@@ -18,7 +18,7 @@ func (d *drafter) givenOwner() *profile {
 // suggestOwner returns the name of an ignored column that seems to identify the row owner. It
 // returns "" if there is none, or if the schema already has an owner column.
 func (d *drafter) suggestOwner(s *schemas.Schema) string {
-	if slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Owner }) {
+	if slices.ContainsFunc(s.Columns, isOwner) {
 		return ""
 	}
 	candidates := slices.DeleteFunc(d.customerColumns(),

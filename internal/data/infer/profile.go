@@ -21,7 +21,6 @@ type profile struct {
 	name         string
 	header       coltype.Header
 	zone         string // the time zone that the file declares for this column
-	offsets      offsets
 	probe        *parse.Probe
 	unit         string // unit (such as €) in the first file, if the profile combines several files
 	sampler      *sampler
@@ -77,7 +76,6 @@ type profile struct {
 	unusable                 string // why the column cannot be read; empty if it can
 
 	column    schemas.Column // the inferred column definition
-	note      string         // a note for the user to review
 	ignored   string         // why the column is ignored; empty if it is not
 	optional  bool           // whether the column is ignored but the user may include it
 	suggested bool           // whether the column is ignored, and only the user may include it
@@ -138,7 +136,7 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 	p := &profile{name: name, header: coltype.Of(name), probe: probe, sampler: s,
 		words: map[string]int{}, bytesLeft: min(maxWordBytes, maxWordBytesTotal/among),
 		unique: true, whole: true, rising: true, bare: true, line: new(int), low: math.Inf(1),
-		high: math.Inf(-1), last: math.Inf(-1), offsets: offsets{}, score: math.NaN()}
+		high: math.Inf(-1), last: math.Inf(-1), score: math.NaN()}
 	if p.header.Item {
 		p.bytesLeft = min(maxItemBytes, itemShares*maxWordBytesTotal/among)
 	}
@@ -280,7 +278,6 @@ func (p *profile) try(t *candidate, text string) {
 		var x float64
 		t.rejected = schemas.ParseNumber(text, &x) == nil || !p.periods && schemas.IsPeriod(text)
 		p.clock = p.clock || schemas.ClockOnly(text)
-		p.offsets.observe(p.probe.YearFirst(text))
 	case c.Kind == schemas.Sequence:
 		p.sequence(text)
 	}

@@ -39,7 +39,6 @@ func (d *drafter) purchaseColumns(taken []*profile) (found []*profile) {
 	})
 	if p := quantityColumn(free); p != nil {
 		p.column = schemas.Column{Name: p.name, Quantity: true}
-		p.note = "0 is not a purchase, and a negative number cancels earlier units"
 		found = append(found, p)
 	}
 	anyInherits := slices.ContainsFunc(d.columns, func(p *profile) bool { return p.inherits })
@@ -79,41 +78,15 @@ func (p *profile) asCancelled(rows int) bool {
 		if c.OneOf = coltype.CancelledStatuses(p.nonNullWords()); c.OneOf == nil {
 			return false
 		}
-		p.note = "rows with one of these values are not purchases"
 	case !coltype.Cancellation(p.name):
 		return false
 	case p.values > p.nullWords && p.isBoolean():
-		p.note = "rows in which this is true are not purchases"
 	// A date that most rows have is a deadline or a placeholder.
 	case p.values == p.nullWords, p.isDates() && 2*(p.values-p.nullWords) < rows:
-		c.Filled, p.note = true, "rows with a value here are not purchases"
+		c.Filled = true
 	default:
 		return false
 	}
 	p.column = c
 	return true
-}
-
-// purchaseRemark says how a quantity or cancelled column decides which rows are purchases.
-func (p *profile) purchaseRemark() string {
-	if p.column.Quantity {
-		return fmt.Sprintf("the quantity column is %s: %s", p.name, p.note)
-	}
-	if p.column.OneOf == nil {
-		return fmt.Sprintf("column %s marks cancelled rows: %s", p.name, p.note)
-	}
-	var cancelled, bought []string
-	for _, status := range p.nonNullWords() {
-		if schemas.IsOneOf(&p.column, status) {
-			cancelled = append(cancelled, status)
-		} else {
-			bought = append(bought, status)
-		}
-	}
-	text := fmt.Sprintf("column %s marks cancelled rows with %s", p.name, schemas.QuotedList(cancelled))
-	if bought != nil {
-		text += fmt.Sprintf("; rows with %.500s count as purchases, unless you add the value to oneOf in "+
-			"the schema", schemas.QuotedList(bought))
-	}
-	return text
 }

@@ -3,6 +3,7 @@ package infer_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,8 +106,8 @@ func TestDraftOmitsItemsThatLookPersonal(t *testing.T) {
 		t.Fatal(err)
 	}
 	if shown := datatest.Shown(d); !d.Schema.Baskets || strings.Contains(shown, "place mats") ||
-		!strings.Contains(shown, "1 value looks like personal data") {
-		t.Error(shown)
+		!slices.Contains(d.Remarks, "1 item looks like personal data and is not listed") {
+		t.Error(shown, d.Remarks)
 	}
 }
 

@@ -171,30 +171,24 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	receipt, buyer := d.receiptColumn(item), "customer"
 	customer, when := cmp.Or(receipt, d.customerColumn(item)), d.orderColumn(item)
 	item.asItem()
-	item.note = joinNotes("the item catalogue; if other nodes have additional items, add them to "+
-		"this list", item.note)
+	if n := len(item.counts()) - len(item.column.Categories); n > 0 {
+		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(n), "item looks like personal data "+
+			"and is", "items look like personal data and are")+" not listed")
+	}
 	customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true,
 		Owner: true, Required: true}
 	if receipt != nil {
 		buyer, out.Remarks = receipt.name, append(out.Remarks, receipt.asReceipt())
 	}
 	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
-	when.note, customer.note = "", ""
 	if guests := customer.missing(d.rows); guests > 0 {
-		customer.note = format.Plural(fmt.Sprint(guests), "row has no "+buyer+" and is",
-			"rows have no "+buyer+" and are") + " skipped"
-		out.Remarks = append(out.Remarks, customer.note)
+		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(guests),
+			"row has no "+buyer+" and is", "rows have no "+buyer+" and are")+" skipped")
 	}
-	undated := when.missing(d.rows)
-	if undated > 0 {
-		when.note = fmt.Sprintf("%d rows have no time; --skip-bad skips them", undated)
-	}
-	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+undated)
+	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+when.missing(d.rows))
 	out.Schema.Baskets = true
 	used := []*profile{item, customer, when}
-	for _, p := range d.purchaseColumns(used) {
-		used, out.Remarks = append(used, p), append(out.Remarks, p.purchaseRemark())
-	}
+	used = append(used, d.purchaseColumns(used)...)
 	for _, p := range d.columns {
 		if slices.Contains(used, p) {
 			out.take(p)

@@ -15,7 +15,7 @@ import (
 // A party's draft loses all values that fail. So do other drafts, whose job may get other
 // parties later, except where local training depends on them; see LocalColumns.
 func (c *collection) withhold(all *drafter, out *Draft) error {
-	s, owner := out.Schema, out.Owner
+	s, owner := out.Schema, all.suggestOwner(out.Schema)
 	var lists []*profile
 	for _, column := range s.Columns {
 		if column.Owner {
@@ -96,7 +96,6 @@ func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounte
 	}
 	if column.Kind == schemas.Category {
 		column.Open = !label && !column.Key
-		delete(out.Notes, p.name) // it may quote or count values
 	}
 	schemas.SetList(s, column, listed)
 	text := DescribeWithheld(p.name, counter.unit(), withheld)

@@ -81,7 +81,7 @@ func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
 			c.Score = new(max(0, own.Score))
 		}
 		if k := schemas.ColumnIndex(s, own.Name); k >= 0 {
-			c.describe(s, &s.Columns[k])
+			c.describe(s, &s.Columns[k], own.Counts)
 		} else {
 			c.describeIgnored(d)
 		}
@@ -108,7 +108,7 @@ func declared(s *schemas.Schema) (files []infer.Summary) {
 	return files
 }
 
-func (c *Column) describe(s *schemas.Schema, own *schemas.Column) {
+func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[string]int) {
 	label := own.Name == s.Label
 	has := map[Role]bool{Label: label, Time: own.Kind == schemas.Time, Key: own.Key, Group: own.Group,
 		Customer: own.Owner, History: hasHistory(s, own.Name), Quantity: own.Quantity,
@@ -136,6 +136,12 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column) {
 	add(own.Zone != "", "zone "+own.Zone)
 	add(label && s.LabelDelay != "", "final after "+s.LabelDelay)
 	add(label && s.Baskets, "recommended")
+	if own.Cancelled && own.OneOf != nil && counts != nil {
+		bought := slices.DeleteFunc(ByFrequency(counts),
+			func(status string) bool { return schemas.IsOneOf(own, status) })
+		add(len(bought) > 0, fmt.Sprintf("purchases: %.200s", schemas.QuotedList(bought)))
+	}
+	add(own.Open && has[Input], "other values count as missing")
 	add(own.Remarks, "remarks are missing values")
 	add(own.Inherit, "inherited")
 	add(own.Group && s.ReplaceGroups, "a later file replaces its rows")

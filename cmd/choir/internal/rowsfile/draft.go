@@ -241,34 +241,6 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	for i := range d.Parts {
 		w.line("", nil, "- "+w.flow(withoutDerived(d.Parts[i]))+" could be added as another input column")
 	}
-	w.suggestIdentity(d)
-}
-
-// suggestIdentity writes comments that explain how to declare a key column and an owner column.
-func (w *draftWriter) suggestIdentity(d *infer.Draft) {
-	if d.Key != nil {
-		w.line("", nil, "with a key, overlapping exports do not create duplicate rows; declare "+
-			"a key if "+w.flow(d.Key)+
-			" is unique for each row and stays the same in all exports:")
-	}
-	for _, name := range d.Key {
-		switch k := schemas.ColumnIndex(d.Schema, name); {
-		case k < 0:
-			w.line("  # - ", schemas.Column{Name: name, Key: true, Inherit: infer.Inherits(d, name)}, "")
-		case d.Schema.Columns[k].Group:
-			c := withoutDerived(d.Schema.Columns[k])
-			c.Key = true
-			w.line("  ", nil, "change the group column to "+w.flow(c))
-		default:
-			w.line("  ", nil, "add key: true to the column "+w.flow(name))
-		}
-	}
-	if d.Owner != "" {
-		w.line("", nil, "to be able to show or erase a customer's rows, uncomment the next line and "+
-			"remove its column from ignore:")
-		w.line("  # - ", schemas.Column{Name: d.Owner, Owner: true,
-			Inherit: infer.Inherits(d, d.Owner)}, "")
-	}
 }
 
 func otherLabels(names []string) string {

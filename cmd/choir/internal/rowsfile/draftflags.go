@@ -37,8 +37,7 @@ func (f DraftFlags) Given() bool { return !reflect.ValueOf(f).IsZero() }
 func (from *SchemaSource) inferOptions() infer.JointOptions {
 	from.summaries = cmp.Or(from.summaries, new([]infer.Summary))
 	return infer.JointOptions{DraftOptions: from.Draft, Choices: infer.Choices(from.DraftFlags),
-		AnyTime: from.Dated, Identify: from.ForTable, Forecast: from.Draft.Assume,
-		Summaries: from.summaries}
+		AnyTime: from.Dated, Forecast: from.Draft.Assume, Summaries: from.summaries}
 }
 
 // refuseDraftFlags returns an error if a flag would change a draft, although the user has supplied

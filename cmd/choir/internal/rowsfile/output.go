@@ -94,8 +94,6 @@ type SchemaSource struct {
 	Encoder string // optional encoder for all text columns: a hub model or a directory
 	Out     string // directory that the schema will be written to
 	Dated   bool   // keep a date column even if a few of its values are invalid
-	// ForTable makes Draft set the key and the owner column, like DraftShared.
-	ForTable bool
 	// NoCustomers makes Draft declare that the rows describe no customers.
 	NoCustomers bool
 

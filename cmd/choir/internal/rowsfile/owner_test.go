@@ -53,7 +53,7 @@ func TestOwnerOfAChain(t *testing.T) {
 			warned: "left out"},
 		"one of two": {flag: "account", files: []string{two}, owner: "account"},
 		"none": {flag: "none", files: []string{customers},
-			has: "# - {name: customer_id, owner: true}"},
+			has: "ignore:\n  - customer_id"},
 		"not recognised": {files: []string{unknown}, has: "Kettlewell", warned: "one with --owner"},
 		"named": {flag: "Loyalty Tag", files: []string{unknown, unknown}, owner: "loyalty_tag",
 			not: "Kettlewell"},

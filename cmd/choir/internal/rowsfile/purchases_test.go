@@ -56,6 +56,6 @@ func TestDraftRecognisesPurchaseLogs(t *testing.T) {
 			files: sales("customer_id", "what", func(i int) string { return fmt.Sprint(i%31, "a@b.com") })},
 		"notes": {files: sales("customer_id", "sku", teas), wantJoint: all("replaceGroups: true"),
 			want: all("\nquantity +quantity", "note: [36] rows have no customer",
-				`note: column status .*"returned", "已退货", "退款成功"; rows with "lost", "paid" count`)},
+				`\nstatus +cancelled .* purchases: "paid", "lost"\n`)},
 	})
 }

@@ -182,7 +182,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 // draftFile prints the draft for a data file.
 func (c *schemaCommand) draftFile(ctx context.Context, t *cli.Terminal) error {
 	from := rowsfile.SchemaSource{File: c.Draft, Format: c.Format, Encoder: c.Encoder,
-		Flags: &c.Flags, DraftFlags: c.DraftFlags, ForTable: true, NoCustomers: c.NoCustomers,
+		Flags: &c.Flags, DraftFlags: c.DraftFlags, NoCustomers: c.NoCustomers,
 		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy}}
 	if c.Interactive {
 		ending, err := from.Interview(ctx, t, nil)
