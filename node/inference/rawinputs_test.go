@@ -199,7 +199,7 @@ func TestFeedbackIsValidatedAfterConcurrentGrowth(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Measure(map[string]uint64{"toy": 9})
-	s.recordOutcomes(p, outcomes, taken, table.Suspended(taken.Schema))
+	s.recordOutcomes(p, taken.Schema, outcomes, taken, table.Suspended(taken.Schema))
 	labelledRows, at := 0, taken.Schema.LabelPlace()
 	s.stats.count(m, func(c *servingCounter) { labelledRows = int(c.recent.Examples) })
 	got := fmt.Sprint(taken.Schema.LabelColumn().Categories, taken.Added[0][0][at], labelledRows)

@@ -7,12 +7,18 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/scoring"
+	"choir.example/model"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/recorder"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
+	"choir.example/proto/inference"
+
+	"google.golang.org/protobuf/encoding/protojson"
 )
 
 // identifyingServer has a table whose key is order, age and colour. Its release lacks the order,
@@ -111,5 +117,33 @@ func TestIdentifierColumnsRevealNoValues(t *testing.T) {
 	b, _ := json.Marshal(about.Identifiers)
 	if !about.Logs || strings.Contains(string(b), "mauve") || strings.Contains(string(b), "max") {
 		t.Errorf("logs: %v, identifiers: %s", about.Logs, b)
+	}
+}
+
+func TestGRPCPredictionsAreLogged(t *testing.T) {
+	s := identifyingServer(t)
+	s.deps.Recorder = recorder.New(
+		func(*model.Model) predictionlog.Header { return predictionlog.Header{} }, s.deps.Log)
+	request := &inference.ModelInferRequest{}
+	if err := protojson.Unmarshal([]byte(grpcContents), request); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"order", "customer"} {
+		request.Inputs = append(request.Inputs, &inference.ModelInferRequest_InferInputTensor{
+			Name: name, Datatype: "BYTES", Shape: []int64{2},
+			Contents: &inference.InferTensorContents{BytesContents: [][]byte{{'a'}, {'b'}}}})
+	}
+	for range 2 { // only a key's first prediction is kept
+		if _, err := (&grpcServer{Server: s}).ModelInfer(t.Context(), request); err != nil {
+			t.Fatal(err)
+		}
+		s.deps.Recorder.Flush()
+	}
+	rows, logged := s.deps.Store.Snapshot(), 0
+	defer rows.Close()
+	err := rows.Predictions().Each(predictionlog.ChunkPrefix,
+		func(*predictionlog.Header, *predictionlog.Entry) { logged++ })
+	if err != nil || logged != 2 {
+		t.Errorf("the log has %d predictions; want 2: %v", logged, err)
 	}
 }
