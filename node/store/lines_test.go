@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
@@ -35,6 +36,7 @@ var (
 	noTime      = []string{lineTime, ""}
 	notReplaced = []string{`"replaceGroups":true,`, ""}
 	delayed     = []string{`"grow"`, `"labelDelay":"30d","grow"`}
+	withPending = []string{`"boolean"}`, `"boolean","pending":["sent"]}`}
 	ownerGroup  = []string{orderGroup, "", `"owner":true`, `"owner":true,"group":true`}
 	purchaseLog = []string{`"grow"`, `"baskets":true,"grow"`, `:1e6}`, `:1e6,"quantity":true}`,
 		`"boolean"}`, `"id","min":1,"max":9}`,
@@ -109,11 +111,13 @@ func TestAFileReplacesTheLinesOfItsOrders(t *testing.T) {
 		"fewer lines": {nil, "a:1=0 a:2=0 a:3=0 b:4=0", "a:5=0 a:3=0", "3=0 4=0 5=0",
 			"1 replaced, 1 unchanged, 1 removed from changed groups", ""},
 		"a cut order": {nil, "a:1=0 a:1=0 a:2=0", "a:1=0 a:2=0", "1=0 1=0 2=0",
-			"2 unchanged, 1 group only partly in the file and kept as stored", ""},
+			"2 unchanged, 1 group only partly in the file, whose other lines stay", ""},
 		"a cut order with a new outcome": {nil, "a:1=0 a:2=0 a:3=0", "a:3=1", "1=0 2=0 3=1",
-			"1 group only partly in the file and kept as stored", ""},
-		"another line that is pending": {[]string{`"boolean"}`, `"boolean","pending":["sent"]}`},
-			"a:1=1 b:2=0", "a:50=sent b:2=0", "2=0", "1 removed from changed groups", ""},
+			"1 group only partly in the file, whose other lines stay", ""},
+		"an older line that was pending": {withPending, "a:1=1 b:2=0", "a:50=sent b:2=0", "1=1 2=0",
+			"0 rows added, 0 replaced, 2 unchanged", ""},
+		"a new line that is pending": {withPending, "a:1=1", "a:2=1 a:50=sent", "2=1",
+			"1 row added, 1 replaced, 0 unchanged; the table has 1 row waiting for an outcome", ""},
 		"a reused number": {nil, "a:1=0", "a1:2=0", "1=0 2=0", "1 row added", ""},
 		"no time":         {noTime, "a:1=0", "a1:2=0", "2=0", "1 replaced, 0 unchanged", ""},
 		"a credit note":   {purchaseLog, "a:1=1 a:2=2", "a:-1=1", "-1=1 1=1 2=2", "1 row added", ""},
@@ -178,10 +182,10 @@ func TestLinesThroughPostsDeletionsAndErasures(t *testing.T) {
 	l.ok(err)
 	l.wantLines("2=0 3=0 3=0 4=0")
 	l.erase("b")
-	if got := l.export(4, "b:2=1 c:3=1"); got.Blocked != 1 || got.Removed != 2 {
+	if got := l.export(4, "b:2=1 c:5=1"); got.Blocked != 1 || got.Removed != 2 {
 		t.Error(got)
 	}
-	l.wantLines("3=1")
+	l.wantLines("5=1")
 }
 
 func TestReplacingGroupsCanBeTurnedOnAndBindsPrivateJobs(t *testing.T) {
@@ -238,7 +242,7 @@ func TestLinesBeyondTheSortBuffer(t *testing.T) {
 		first = fmt.Appendf(first, "a:%d=0 b-%d:%d=0 ", n, n%10_000, n)
 		second = fmt.Appendf(second, "a:%d=0 ", n+5)
 		if n >= 10_000 {
-			second = fmt.Appendf(second, "b-%d:%d=1 ", n%10_000, n)
+			second = fmt.Appendf(second, "b-%d:%d=1 ", n%10_000, n+n/30_000)
 		}
 	}
 	l := newLineTable(t)
@@ -264,12 +268,43 @@ func TestAMarkerIsNoCustomer(t *testing.T) {
 		}
 	}
 	s := nodetest.ParseSchema(t, strings.Replace(labelledLines, `"group"`, `"entity"`, 1))
-	for _, name := range []string{"who", "order"} {
+	// An entity may be a region called NA.
+	for name, missing := range map[string]bool{"who": true, "order": false} {
 		into := make([]float64, 2)
-		must(t, schemas.FromInput(s, schemas.ColumnIndex(s, name), "NULL", into, nil))
-		if !math.IsNaN(into[0]) {
+		must(t, schemas.FromInput(s, schemas.ColumnIndex(s, name), "NA", into, nil))
+		if math.IsNaN(into[0]) != missing {
 			t.Errorf("a request's %s is %v", name, into)
 		}
+	}
+}
+
+func TestABadRowRemovesNoLine(t *testing.T) {
+	l := newLineTable(t)
+	l.export(1, "a:1=0 a:2=0 b:4=0")
+	_, err := l.s.Import(t.Context(), l.file("a:3=0 a:x=0 b:4=0"), Source{CSV: readers.CSV{SkipBad: 1}})
+	l.ok(err)
+	l.wantLines("2=0 3=0 4=0")
+}
+
+func TestRestartedGroupNumbersNeedConfirmation(t *testing.T) {
+	receipts := func(first, shift int) (rows string) { // 20 receipts of one to three lines
+		for n := range 20 {
+			for k := range 1 + (n+shift)%3 {
+				rows += fmt.Sprintf("%c:%d=%d ", 'a'+n, first+k, n%2)
+			}
+		}
+		return rows
+	}
+	l := newLineTable(t, noTime...)
+	l.export(1, receipts(20, 0))
+	l.export(2, receipts(24, 0)) // the same orders, each with changed values
+	_, err := l.s.Import(t.Context(), l.file(receipts(28, 1)), Source{})
+	if err == nil || !strings.Contains(err.Error(), "the numbers may restart") {
+		t.Fatal(err)
+	}
+	got, err := l.s.Import(t.Context(), l.file(receipts(28, 1)), Source{CSV: readers.CSV{AsIs: true}})
+	if err != nil || got.Removed == 0 {
+		t.Error(got, err)
 	}
 }
 

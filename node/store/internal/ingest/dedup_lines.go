@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/sorter"
@@ -23,7 +24,8 @@ func (f *fileWriter) mergeLines(
 		return f.file.to.Import, markColumnsAdded(tx, absent)
 	}
 	p := &linePairs{pairs: tx.NewSorter(), obsolete: tx.NewSorter(), known: bitset{},
-		paired: bitset{}, items: tx.Schema().LabelColumn().Kind == schemas.ID}
+		paired: bitset{}, items: tx.Schema().LabelColumn().Kind == schemas.ID,
+		keeps: done.Skipped.Rows > 0}
 	defer p.reset()
 	filled, err := f.backfillTexts(ctx, old, absent, p.paired)
 	if err == nil {
@@ -46,6 +48,7 @@ func (f *fileWriter) mergeLines(
 		return nil, err
 	}
 	done.PartialGroups, done.Removed, u.row = p.partial, p.obsolete.Len(), f.file.row
+	u.reusedGroups = p.validateGroups(tx.Schema())
 	if err := u.applyPairs(ctx, p); err != nil {
 		return nil, err
 	}
@@ -80,6 +83,22 @@ func (f *fileWriter) checkUnpaired(
 		}
 	}
 	return doubt + "; " + cmp.Or(text, "if either matters, give the table a key"), nil
+}
+
+// validateGroups returns a warning if the group numbers seem to name other orders than the stored
+// ones: most groups have no line in common with them, and many also have fewer lines.
+func (p *linePairs) validateGroups(s *schemas.Schema) []validate.Warning {
+	const minGroups, groupsPerRemoval = 10, 10
+	if p.unrelated < minGroups || p.unrelated <= p.related ||
+		groupsPerRemoval*p.obsolete.Len() < p.unrelated {
+		return nil
+	}
+	return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely,
+		Column: s.Columns[schemas.GroupIndex(s)].Name,
+		Message: fmt.Sprintf("the file would replace %s with different lines; the numbers may restart in "+
+			"each file", format.Count(p.unrelated, "stored group")),
+		Hint: "if these are other orders, remove replaceGroups from the schema file, and run choir data " +
+			"schema FILE"}}
 }
 
 // applyPairs compares and replaces the paired rows as match does, and marks the obsolete ones.

@@ -46,6 +46,10 @@ type linePairs struct {
 	partial  int            // groups of which the file has only a subset
 	doubtful int            // new rows without a group that may be changed versions of stored rows
 	items    bool           // the label is a purchased item, not an outcome
+	keeps    bool           // no line is removed, because the file has bad rows that may be such lines
+	// Of the groups that are both stored and in the file, `unrelated` counts those that have no line
+	// in common, and `related` the others.
+	related, unrelated int
 
 	stored, file []line // the unpaired lines of the current set
 	found        []sorter.Record
@@ -55,7 +59,7 @@ type linePairs struct {
 func (p *linePairs) reset() {
 	p.pairs.Close()
 	p.obsolete.Close()
-	p.partial, p.doubtful = 0, 0
+	p.partial, p.doubtful, p.related, p.unrelated = 0, 0, 0, 0
 }
 
 // describer returns a function that computes a row's line, and reports whether the row has a group
@@ -175,32 +179,47 @@ func (p *linePairs) pairSet(grouped bool) (err error) {
 	p.pairBy(func(l line) uint64 { return l[lineValues] }, 0, 0)
 	p.pairBy(func(l line) uint64 { return inputs(l) ^ label(l) }, lineNarrow, 0)
 	p.pairBy(inputs, 0, lineOpen)
-	switch {
-	case !grouped:
+	if grouped {
+		err = p.replaceGroup(inputs, label)
+	} else {
 		// No final label changes, so one more row in a file is at most one more row for a private job.
 		p.pairBy(inputs, lineOpen, 0)
 		p.doubtful += min(len(p.stored), len(p.file))
-	case len(p.file) == 0 && len(p.stored) > 0:
-		p.partial++
-		return nil
-	default:
-		p.pairBy(inputs, 0, 0)
-		if len(p.file) == 0 && len(p.stored) > 0 { // a cut order with new outcomes
-			p.partial++
-			break
-		}
-		// A different line without a label must not inherit a stored outcome.
-		p.file = slices.DeleteFunc(p.file, func(l line) bool { return l[lineLabel]&lineOpen != 0 })
-		if p.items {
-			p.pairBy(label, 0, 0)
-		}
-		p.pairBy(func(line) uint64 { return 0 }, 0, 0)
-		for _, l := range p.stored {
-			err = cmp.Or(err, p.obsolete.Add(sorter.Record{l[lineID]}))
-		}
 	}
 	for _, pair := range p.found {
 		err = cmp.Or(err, p.pairs.Add(pair))
+	}
+	return err
+}
+
+// replaceGroup pairs the remaining lines of a group, and lists the stored ones that it has lost.
+func (p *linePairs) replaceGroup(inputs, label func(line) uint64) (err error) {
+	p.pairBy(inputs, 0, 0)
+	if len(p.found) > 0 {
+		p.related++
+	} else {
+		p.unrelated++
+	}
+	if len(p.file) == 0 && len(p.stored) > 0 { // the export may have cut the order
+		p.partial++
+		return nil
+	}
+	// A different line without a label must not inherit a stored label.
+	isOpen := func(l line) bool { return l[lineLabel]&lineOpen != 0 }
+	open := slices.DeleteFunc(slices.Clone(p.file), func(l line) bool { return !isOpen(l) })
+	p.file = slices.DeleteFunc(p.file, isOpen)
+	if p.items {
+		p.pairBy(label, 0, 0)
+	}
+	p.pairBy(func(line) uint64 { return 0 }, 0, 0)
+	for _, l := range p.stored {
+		switch {
+		case !isOpen(l) && len(open) > 0: // an older version of the line, which has its outcome by now
+			p.paired.add(open[0][lineID])
+			open = open[1:]
+		case !p.keeps:
+			err = cmp.Or(err, p.obsolete.Add(sorter.Record{l[lineID]}))
+		}
 	}
 	return err
 }

@@ -41,10 +41,11 @@ type upsert struct {
 	// `histories` locates the history columns, which hold sequences of ids copied from earlier
 	// rows. These columns are cleared before a row is stored. Otherwise they would keep copies of
 	// values from rows that are later replaced.
-	histories   *forget.Histories
-	index       *table.KeyIndex // the table's key index; nil until match opens it
-	absent      absentSets
-	timeChanges timeChanges
+	histories    *forget.Histories
+	index        *table.KeyIndex // the table's key index; nil until match opens it
+	absent       absentSets
+	timeChanges  timeChanges
+	reusedGroups []validate.Warning // see linePairs.validateGroups
 	// The `changed` field collects, for validation, the numeric values that a file adds or
 	// replaces. It is nil if the rows come from a batch instead of a file.
 	changed changedValues

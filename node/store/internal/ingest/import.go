@@ -32,7 +32,7 @@ type Imported struct {
 	Replaced  int `json:"replaced"`  // stored rows that had the same key but different values
 	Unchanged int `json:"unchanged"` // rows whose key and values the table already had
 	// Under Schema.ReplaceGroups, Removed is the number of stored rows that their groups no longer
-	// have. PartialGroups is the number of groups that were left unchanged, because the file has only
+	// have. PartialGroups is the number of groups that lost no row, although the file has only
 	// some of their stored rows.
 	Removed       int `json:"removed,omitempty"`
 	PartialGroups int `json:"partial_groups,omitempty"`
@@ -78,7 +78,7 @@ func (i Imported) String() string {
 		text += fmt.Sprintf(", %d removed from changed groups", i.Removed)
 	}
 	if i.PartialGroups > 0 {
-		text += fmt.Sprintf(", %s only partly in the file and kept as stored",
+		text += fmt.Sprintf(", %s only partly in the file, whose other lines stay",
 			format.Count(i.PartialGroups, "group"))
 	}
 	if i.Recognised > 0 {

@@ -37,7 +37,7 @@ func (f *fileWriter) validateMerged(done *Imported) (err error) {
 	}
 	var all []validate.Warning
 	if u := f.upsert; u != nil {
-		all = u.validateKey()
+		all = append(u.validateKey(), u.reusedGroups...)
 		if !u.mostlyNew() {
 			all = append(all, u.changed.validate(review, asIs)...)
 		}
