@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 )
@@ -205,6 +206,13 @@ func (d *drafter) groupColumn() *profile {
 		return d.columns[at]
 	}
 	return nil
+}
+
+// ReplacesGroups reports whether a new table should set Schema.ReplaceGroups. A visit's events may
+// arrive in several files, so a file must not replace them.
+func ReplacesGroups(s *schemas.Schema) bool {
+	k := schemas.GroupIndex(s)
+	return schemas.CanReplaceGroups(s) && (k < 0 || !coltype.Of(s.Columns[k].Name).Visit)
 }
 
 // warnOfFewGroups warns if the caller's group column has too few values to split the rows by.

@@ -250,7 +250,7 @@ func (c *Column) plain(v *Values, rows []Row, place int) int {
 // there is no replacement or no callback.
 func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (err error) {
 	switch {
-	case (c.Owner || c.Entity) && NamesNobody(c, strings.TrimSpace(v.text(k))):
+	case c.Owner && NamesNobody(c, strings.TrimSpace(v.text(k))):
 		setMissing(into)
 	case v.Mixed != nil:
 		err = c.fromInput(v.Mixed[k], into)

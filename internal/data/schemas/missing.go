@@ -19,11 +19,10 @@ func IsMissingWord(text string) bool {
 	return false
 }
 
-// NamesNobody reports whether a trimmed cell of an owner or entity column has a marker such as NA
-// instead of an id. The marker is an ordinary value if the column lists it or is part of the key.
+// NamesNobody reports whether a trimmed cell of an owner column has a marker such as NA instead of
+// an id. The marker is an ordinary value if the column lists it or is part of the key.
 func NamesNobody(c *Column, text string) bool {
-	return (c.Owner || c.Entity && !c.Required) && !c.Key && IsMissingWord(text) &&
-		!slices.Contains(c.Categories, text)
+	return c.Owner && !c.Key && IsMissingWord(text) && !slices.Contains(c.Categories, text)
 }
 
 // IsBoolean reports whether text is a valid value for a boolean column.

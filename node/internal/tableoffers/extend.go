@@ -20,6 +20,11 @@ import (
 // A growing table does not need the job's values and ranges, unless the node's policy has refused
 // the job's schema.
 func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, error) {
+	if a, b := own.LabelColumn(), offered.LabelColumn(); a.NoneOf != nil && b.NoneOf != nil &&
+		!schemas.SameDerivation(a, b) {
+		return nil, fmt.Errorf("the label is true for %s, but the job's is true for %s and false for %s",
+			schemas.QuotedList(a.OneOf), schemas.QuotedList(b.OneOf), schemas.QuotedList(b.NoneOf))
+	}
 	next := withColumns(own, offered)
 	next.Grow, next.TestSplit = own.Grow || offered.Grow, own.TestSplit || offered.TestSplit
 	next.NoCustomers = own.NoCustomers && schemas.CustomerColumn(next) == ""

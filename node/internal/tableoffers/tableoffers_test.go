@@ -40,6 +40,9 @@ func TestChanges(t *testing.T) {
 	column := func(text string) []string {
 		return []string{`"ignore":["id"],`, "", `{"name":"brand"`, text + `,{"name":"brand"`}
 	}
+	status := func(yes, no string) []string {
+		return []string{`"required":true`, `"required":true,"oneOf":[` + yes + `],"noneOf":[` + no + `]`}
+	}
 	key, flag := column(`{"name":"id","key":true}`), column(`{"name":"z","kind":"boolean"}`)
 	for name, c := range map[string]struct {
 		own, offered, second []string
@@ -49,6 +52,10 @@ func TestChanges(t *testing.T) {
 		"a growing table needs no values": {offered: wider},
 		"only the owner marks a list":     {offered: []string{`"b"]`, `"b"],"shareable":true`}},
 		"the owner's key stays":           {own: key, offered: column(`{"name":"no","key":true}`)},
+
+		"a further status": {own: status(`"a","b"`, `"c"`), offered: status(`"a"`, `"c"`)},
+		"a status with the other meaning": {own: status(`"a","b"`, `"c"`), offered: status(`"a"`, `"b"`),
+			conflict: `false for "b"`},
 
 		"strict table":  {own: strict, offered: append(strict, wider...), want: "adds c"},
 		"strict column": {own: strict, offered: append(strict, flag...), want: "new column z"},

@@ -18,6 +18,8 @@ type Table struct {
 	Columns []Column `json:"columns"` // see rank for the order
 	Label   string   `json:"label"`
 	Values  []Value  `json:"label_values,omitempty"` // most frequent first
+
+	drafted bool // false if the user wrote the schema
 }
 
 // Role says what a schema does with a column.
@@ -71,10 +73,10 @@ func rank(a, b Column) int {
 // that names the label's true value.
 func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
 	s := d.Schema
+	t := &Table{Label: s.Label, drafted: files != nil}
 	if files == nil {
 		files = declared(s)
 	}
-	t := &Table{Label: s.Label}
 	for _, own := range files {
 		c := Column{Name: own.Name, Examples: own.Examples, Revealing: infer.Reveals(d, own.Name)}
 		if !math.IsNaN(own.Score) {

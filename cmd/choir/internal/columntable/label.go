@@ -67,7 +67,11 @@ func labelValues(
 	for _, meaning := range []Meaning{Yes, No, Known, Pending} {
 		values = append(values, Value{otherValues, others[meaning], meaning})
 	}
-	return slices.DeleteFunc(values, func(v Value) bool { return v.Rows == 0 })
+	values = slices.DeleteFunc(values, func(v Value) bool { return v.Rows == 0 })
+	if len(values) == 1 && values[0].Text == otherValues {
+		return nil
+	}
+	return values
 }
 
 // meaningOf reads a cell of the label as an import does.

@@ -51,12 +51,15 @@ func (t *Table) Print(w io.Writer) error {
 		}
 		columns.Add(cells...)
 	}
-	if err := columns.Print(w, ""); err != nil || t.Values == nil {
+	if err := columns.Print(w, ""); err != nil || !t.drafted {
 		return err
 	}
-	fmt.Fprintf(w, "SCORE is the share of the label's variation that a column explains alone.\n"+
+	_, err := fmt.Fprint(w, "SCORE is the share of the label's variation that a column explains alone.\n"+
 		"To correct the table, use --ignore, --keep, --kind, --time, --key, --group, --inherit or "+
 		"--owner.\n\n")
+	if err != nil || t.Values == nil {
+		return err
+	}
 	values := cli.NewDataTable("LABEL VALUE", "ROWS", "MEANING")
 	for _, v := range t.Values {
 		values.Add(format.OneLine(v.Text), v.Rows, v.Meaning)
@@ -64,7 +67,7 @@ func (t *Table) Print(w io.Writer) error {
 	if err := values.Print(w, ""); err != nil {
 		return err
 	}
-	_, err := fmt.Fprint(w, "To correct the label, use --label, --positive or --pending.\n\n")
+	_, err = fmt.Fprint(w, "To correct the label, use --label, --positive or --pending.\n\n")
 	return err
 }
 

@@ -76,7 +76,7 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 // commentChoices for `guessed`.
 func (from SchemaSource) finish(t *cli.Terminal, d *infer.Draft, guessed string) {
 	d.Schema.LogPredictions = schemas.CanLogPredictions(d.Schema)
-	d.Schema.ReplaceGroups = schemas.CanReplaceGroups(d.Schema)
+	d.Schema.ReplaceGroups = infer.ReplacesGroups(d.Schema)
 	commentChoices(d, guessed)
 	from.printGaps(t, d)
 	markShareable(t, d.Schema)

@@ -2,9 +2,23 @@ package rowsfile
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 	"testing"
 )
+
+func TestAFileDoesNotReplaceTheEventsOfASession(t *testing.T) {
+	file := func(group string) []string {
+		return all(rows(group+",day,total,back", 300, func(i int) string {
+			return fmt.Sprintf("%d,2026-03-%02d,%d.5,%v", 7000+i/3, 1+i/12, i%17, i%7 < 2)
+		}))
+	}
+	checkDrafts(t, map[string]draftCase{
+		"orders": {files: file("order_id"), label: "back", want: all("order_id, group", "replaceGroups")},
+		"sessions": {files: file("session_id"), label: "back",
+			want: all("session_id, group", "must not overlap"), not: all("replaceGroups")},
+	})
+}
 
 func TestDraftListsStatuses(t *testing.T) {
 	open := DraftFlags{Pending: all("Open")}

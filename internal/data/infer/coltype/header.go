@@ -22,6 +22,7 @@ type Header struct {
 	Staff     bool // the person is an employee or seller, not a customer
 	Contact   bool // holds contact or identity details: phone, date of birth
 	Reference bool // identifies an order, a payment or a visit
+	Visit     bool // the reference is to a visit
 	Item      bool // identifies a product
 	Code      bool // identifies a category or another entity: store, TrafficType
 	Cycle     bool // holds a cyclic time component, such as the hour
@@ -82,7 +83,7 @@ func (h *Header) about(subject []string, last string) {
 	case h.ID && in("card 卡", head) && in("member membership loyalty 会员", subject[0]):
 		h.Person = true
 	case in(events, head), h.ID && in(payments, head):
-		h.Reference = true
+		h.Reference, h.Visit = true, in(visits, head)
 	case in(items, head), head == "stock" && h.ID,
 		len(subject) > 1 && in(items, subject[0]) && in(descriptions, head):
 		h.Item = true

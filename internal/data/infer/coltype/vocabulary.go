@@ -25,7 +25,8 @@ const (
 		telefon handy adresse anschrift straße strasse geburtsdatum téléphone courriel naissance
 		telefono teléfono correo dirección direccion telefone celular endereço endereco cpf indirizzo
 		邮箱 电话 手机 地址 住址 身份证 生日 出生日期 微信`
-	events = `order invoice session visit receipt booking bestellung bestell rechnung rechnungs
+	visits = "session visit"
+	events = visits + ` order invoice receipt booking bestellung bestell rechnung rechnungs
 		commande facture pedido factura ordine 订单 单号`
 	payments = `payment transaction txn card cc tracking ticket review row record basket cart loan
 		zahlung zahlungs konto karten 交易 支付 流水 卡 银行卡`

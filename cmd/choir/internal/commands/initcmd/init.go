@@ -75,7 +75,7 @@ func (c *Command) Run(t *cli.Terminal) error {
 		return err
 	}
 	schema.TestSplit, schema.LogPredictions = true, schemas.CanLogPredictions(schema)
-	schema.ReplaceGroups = schemas.CanReplaceGroups(schema)
+	schema.ReplaceGroups = infer.ReplacesGroups(schema)
 	warnings = append(warnings, c.draftWarnings(schema)...)
 	j := jobPlan{schema: schema, parties: cmp.Or(c.Parties, len(drafts)), plain: c.Plain,
 		purpose: cmp.Or(c.Purpose, "to predict "+schema.Label)}

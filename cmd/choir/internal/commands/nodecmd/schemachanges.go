@@ -26,6 +26,11 @@ func addSchemaChanges(ctx context.Context, t *cli.Terminal, file localnode.File,
 
 func printSchemaChanges(out io.Writer, changes []node.SchemaChange) {
 	for _, c := range changes {
+		if c.Conflict != "" {
+			fmt.Fprintf(out, "table %s conflicts with job %s: %s\n", format.OneLine(c.Table),
+				format.OneLine(c.Job), format.OneLine(c.Conflict))
+			continue
+		}
 		need := "a change to table"
 		if c.New {
 			need = "the new table"
