@@ -154,8 +154,11 @@ func (c *collection) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	warnings = append(warnings, c.unseenPending(c.column(out.Schema.Label))...)
-	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, out.Warnings)
+	unseen, err := c.unseenPending(c.column(out.Schema.Label))
+	if err != nil {
+		return nil, err
+	}
+	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, unseen, out.Warnings)
 	c.skipUndated(out.Schema)
 	c.markUnlabelled(out.Schema)
 	if len(c.files) == 1 {
@@ -372,8 +375,9 @@ func (c *collection) checkAll(out *Draft) error {
 		out.Skipped = all
 	}
 	if unlabelled != nil && out.Schema.LabelDelay == "" {
-		out.Skipped.Notes = append(out.Skipped.Notes, fmt.Sprintf(
-			"skipping rows with no value for %s: %s", out.Schema.Label, strings.Join(unlabelled, ", ")))
+		columns := named(out.Schema.Label, out.Schema.LabelColumn().Since)
+		out.Skipped.Notes = append(out.Skipped.Notes, fmt.Sprintf("skipping rows with no value for %s: %s",
+			strings.Join(columns, " or "), strings.Join(unlabelled, ", ")))
 	}
 	return nil
 }

@@ -182,7 +182,7 @@ func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err 
 }
 
 // unseenPending warns of the values of --pending that no file has.
-func (c *collection) unseenPending(label *sharedColumn) (warnings []string) {
+func (c *collection) unseenPending(label *sharedColumn) (warnings []string, err error) {
 	for _, value := range c.choices.Pending {
 		if slices.ContainsFunc(label.in, func(p *profile) bool {
 			return schemas.Lists(slices.Collect(maps.Keys(p.pendingRows)), value) || p.hasWord(value) != ""
@@ -190,10 +190,13 @@ func (c *collection) unseenPending(label *sharedColumn) (warnings []string) {
 			continue
 		}
 		text := fmt.Sprintf("column %s: no row has the --pending value %q", label.name, value)
+		if first, _, isList := strings.Cut(value, ","); isList && label.in[0].hasWord(first) != "" {
+			return nil, usererr.Usage(text, "repeat --pending for each value")
+		}
 		if near := nearest.Word(value, label.in[0].nonNullWords()); near != "" {
 			text += fmt.Sprintf("; did you mean %q?", near)
 		}
 		warnings = append(warnings, text)
 	}
-	return warnings
+	return warnings, nil
 }

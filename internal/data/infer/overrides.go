@@ -91,7 +91,7 @@ func (p *profile) applyKind(rows int) error {
 		p.asListOrHash(rows, p.kind == schemas.Category)
 	default:
 		return usererr.WithHint(errors.New("some of its values are not of that kind"),
-			"list them in --missing, or choose another kind")
+			"export them in a format that choir reads, list them in --missing, or choose another kind")
 	}
 	if isMeasured(p.kind) || p.public {
 		p.personal = ""
@@ -165,7 +165,8 @@ func (p *profile) hasRemarksAmong(kind schemas.Kind) bool {
 		return schemas.IsRemark(text) && (!isReferences(text) || isGap(text))
 	})
 	misfits := func(text string) bool {
-		return kind == schemas.Numeric && hasLeadingZero(text) || !p.probe.Accepts(wanted.schema, text)
+		return kind == schemas.Numeric && hasLeadingZero(text) || !p.probe.Accepts(wanted.schema, text) ||
+			kind == schemas.Time && schemas.ParseNumber(text, new(float64)) == nil
 	}
 	return len(values) < all && len(values) > max(fewIDs, all/2) &&
 		!slices.ContainsFunc(values, misfits)

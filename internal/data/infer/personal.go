@@ -136,7 +136,9 @@ const unsharedValues = "values that each belong to a single person"
 // one person. For example, regular customers' postcodes are frequent, but still identify them.
 func (d *drafter) hashUnsharedColumns() {
 	for _, p := range d.columns {
-		if p.personal != "" && !p.header.Staff && (d.person == nil || p.values > d.person.values) &&
+		overridden := p.kind == schemas.Category && !p.header.Person
+		if p.personal != "" && !overridden && !p.header.Staff &&
+			(d.person == nil || p.values > d.person.values) &&
 			len(p.distinct(fewWords+1)) > fewWords {
 			d.person = p
 		}

@@ -52,7 +52,7 @@ type Column struct {
 	Detail string `json:"detail,omitempty"`
 
 	Examples  []string `json:"-"`
-	LaterDate bool     `json:"-"` // the column is left out only because it may be known too late
+	LaterDate bool     `json:"-"` // the column is a date that may be known too late
 	Revealing bool     `json:"-"` // the column is probably known only afterwards
 	Suspect   string   `json:"-"` // why the input may be known only afterwards
 }

@@ -63,7 +63,11 @@ func labelValues(
 	if cells.Counts == nil {
 		others[meaningOf(label, "1", "")] = rows - cells.Empty
 	}
-	values = append(values, Value{emptyValue, cells.Empty, meaningOf(label, "", positive)})
+	empty := emptyValue
+	if label.Remarks {
+		empty = "(empty or a remark)"
+	}
+	values = append(values, Value{empty, cells.Empty, meaningOf(label, "", positive)})
 	for _, meaning := range []Meaning{Yes, No, Known, Pending} {
 		values = append(values, Value{otherValues, others[meaning], meaning})
 	}

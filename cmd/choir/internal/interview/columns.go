@@ -95,36 +95,26 @@ func (v *interview) askCustomer() ([]Flag, error) {
 }
 
 const (
-	// The questions about inputs go on until the user has confirmed minConfirmed of them, and until
-	// maxConfirmed while the inputs score at least strongScore.
-	minConfirmed, maxConfirmed = 5, 12
-	strongScore                = .01
+	// Inputs get a question each until the user has confirmed this many. The others share one.
+	maxConfirmed = 5
+	strongScore  = .01
 )
 
 // askPersonal offers the columns that help, but are left out because they look personal.
 func (v *interview) askPersonal() (flags []Flag, err error) {
-	q := question{text: "Which of them are not personal, and are known before the prediction?",
-		words: none, several: true, proposal: none}
-	list := cli.NewDataTable("#", "COLUMN", "SCORE", "EXAMPLES")
+	var columns []columntable.Column
 	for _, c := range v.current.Table.Columns {
 		own, _ := v.summary(c.Name)
 		settled := question{options: v.Confirmed}.find(c.Name) != "" ||
 			slices.Contains(v.flags, Flag{"ignore", c.Name})
 		if own.Personal && !own.Dates && c.Has(columntable.LeftOut) && c.Strength() >= strongScore &&
 			c.Suspect == "" && !settled {
-			q.options = append(q.options, c.Name)
-			list.Add(len(q.options), format.OneLine(c.Name), c.ScoreText(), v.examples(c.Examples))
+			columns = append(columns, c)
 		}
 	}
-	if q.options == nil {
-		return nil, nil
-	}
-	fmt.Fprintln(v.Out, "\nThese columns are left out because they look personal:")
-	if err := list.Print(v.Out, ""); err != nil {
-		return nil, err
-	}
-	names, err := v.ask(q)
-	if err != nil || slices.Equal(names, none) {
+	names, err := v.askAmong(columns, "These columns are left out because they look personal:",
+		"Which of them are not personal, and are known before the prediction?")
+	if names == nil {
 		return nil, err
 	}
 	public, err := v.ask(question{words: []string{yes, no}, proposal: []string{no},
@@ -135,12 +125,36 @@ func (v *interview) askPersonal() (flags []Flag, err error) {
 	return append(flagsFor("keep", names), flags...), err
 }
 
-// askInputs asks about the strongest inputs, the findings of the leakage check and the later dates.
-// It also asks about texts, which have no score.
+// askAmong lists some columns, and returns the names of those that the user picks.
+func (v *interview) askAmong(columns []columntable.Column, title, text string) ([]string, error) {
+	if columns == nil {
+		return nil, nil
+	}
+	q := question{text: text, words: none, several: true, proposal: none}
+	for _, c := range columns {
+		q.options = append(q.options, c.Name)
+	}
+	list := cli.NewDataTable("#", "COLUMN", "SCORE", "EXAMPLES")
+	for i, c := range columns {
+		list.Add(position(q.options, i), format.OneLine(c.Name), c.ScoreText(), v.examples(c.Examples))
+	}
+	fmt.Fprintln(v.Out, "\n"+title)
+	if err := list.Print(v.Out, ""); err != nil {
+		return nil, err
+	}
+	names, err := v.ask(q)
+	if slices.Equal(names, none) {
+		return nil, nil
+	}
+	return names, err
+}
+
+// askInputs asks about the strongest inputs, the findings of the leakage check and the later dates
+// one by one, and then about all other inputs.
 func (v *interview) askInputs() (flags []Flag, err error) {
 	columns := v.current.Table.Unconfirmed(v.Confirmed)
 	for _, c := range v.current.Table.Columns {
-		if c.LaterDate || c.Suspect != "" && c.Has(columntable.LeftOut) {
+		if c.Has(columntable.LeftOut) && (c.LaterDate || c.Suspect != "") {
 			columns = append(columns, c)
 		}
 	}
@@ -148,22 +162,28 @@ func (v *interview) askInputs() (flags []Flag, err error) {
 		fmt.Fprintln(v.Out, "\nA column that is filled in or changed after the prediction makes a model "+
 			"look better than it is.")
 	}
+	var others []columntable.Column
 	confirmed := 0
 	for _, c := range columns {
-		strong := confirmed < minConfirmed || confirmed < maxConfirmed && c.Strength() >= strongScore
-		if !strong && !c.LaterDate && c.Suspect == "" && c.Kind != schemas.Text {
+		if confirmed >= maxConfirmed && !c.LaterDate && c.Suspect == "" {
+			others = append(others, c)
 			continue
 		}
-		switch changes, err := v.askChanges(c); {
-		case err != nil:
+		changes, err := v.askChanges(c)
+		if err != nil {
 			return nil, err
-		case !changes:
-			flags, confirmed = append(flags, v.confirm(c)...), confirmed+1
-		case !c.Has(columntable.LeftOut):
-			flags = append(flags, Flag{"ignore", c.Name})
 		}
+		if !changes {
+			confirmed++
+		}
+		flags = append(flags, v.inputFlags(c, changes)...)
 	}
-	return flags, nil
+	late, err := v.askAmong(others, "The other inputs:",
+		"Which of them can change after the prediction?")
+	for _, c := range others {
+		flags = append(flags, v.inputFlags(c, slices.Contains(late, c.Name))...)
+	}
+	return flags, err
 }
 
 func (v *interview) askChanges(c columntable.Column) (bool, error) {
@@ -175,16 +195,20 @@ func (v *interview) askChanges(c columntable.Column) (bool, error) {
 	if c.Suspect != "" {
 		fmt.Fprintln(v.Out, format.OneLine(c.Name+": "+c.Suspect+"."))
 	}
-	if c.LaterDate || c.Revealing || c.Suspect != "" && c.Strength() >= strongScore {
+	if c.LaterDate && c.Has(columntable.LeftOut) || c.Revealing ||
+		c.Suspect != "" && c.Strength() >= strongScore {
 		q.proposal = []string{yes}
 	}
 	answer, err := v.ask(q)
 	return slices.Contains(answer, yes), err
 }
 
-// confirm returns the flags that keep an input as it is. --keep alone may list the values of a
-// column that looks personal, which the user has not agreed to.
-func (v *interview) confirm(c columntable.Column) []Flag {
+// inputFlags returns the flags that exclude an input, or keep it as it is. --keep alone may list the
+// values of a column that looks personal, which the user has not agreed to.
+func (v *interview) inputFlags(c columntable.Column, changes bool) []Flag {
+	if changes {
+		return []Flag{{"ignore", c.Name}}
+	}
 	flags := []Flag{{"keep", c.Name}}
 	if own, _ := v.summary(c.Name); own.Personal && c.Kind == schemas.ID {
 		flags = append(flags, Flag{"kind", c.Name + "=id"})

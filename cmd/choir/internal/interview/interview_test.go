@@ -1,8 +1,12 @@
 package interview
 
 import (
+	"bufio"
+	"io"
 	"strings"
 	"testing"
+
+	"choir.example/cmd/choir/internal/columntable"
 )
 
 func TestAnswers(t *testing.T) {
@@ -27,5 +31,23 @@ func TestCommand(t *testing.T) {
 		[]Flag{{"label", "it's"}, {Name: "filled"}, {"pending", "-"}})
 	if want := `choir try --label 'it'\''s' --filled '--pending=-' -- -a.csv`; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestEveryInputIsSettled(t *testing.T) {
+	table := &columntable.Table{}
+	for _, name := range strings.Fields("a b c d e f g h planned") {
+		table.Columns = append(table.Columns, columntable.Column{Name: name,
+			Roles: []columntable.Role{columntable.Input}, LaterDate: name == "planned"})
+	}
+	// a changes, b to f do not, and the planned date does. Of the others, the second one changes.
+	answers := strings.NewReader("yes\n\n\n\n\n\nyes\n2\n")
+	v := &interview{Config: Config{Out: io.Discard}, current: Draft{Table: table},
+		prompt: prompt{in: bufio.NewReader(answers), out: io.Discard}}
+	flags, err := v.askInputs()
+	const want = "choir --ignore a --keep b --keep c --keep d --keep e --keep f --ignore planned " +
+		"--keep g --ignore h"
+	if got := Command(nil, flags); err != nil || got != want {
+		t.Errorf("%s: %v", got, err)
 	}
 }

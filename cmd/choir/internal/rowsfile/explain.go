@@ -20,6 +20,9 @@ func (from SchemaSource) showColumns(
 	for i, c := range table.Columns {
 		reason, strong := openRows.Doubt(c.Name)
 		table.Columns[i].Suspect, table.Columns[i].Revealing = reason, c.Revealing || strong
+		if openRows != nil && slices.Contains(openRows.Added, c.Name) {
+			table.Columns[i].LaterDate = true
+		}
 	}
 	if from.Show != nil {
 		return table, from.Show(table)

@@ -27,6 +27,7 @@ func TestEveryGuessHasAnOverride(t *testing.T) {
 		return day.Format("2-Jan-06,") +
 			cmp.Or(onlyIf(i%4 == 0, "not captured"), day.AddDate(0, 0, 1+i%5).Format("2-Jan-06"))
 	})
+	from20 := func(i int) string { return fmt.Sprintf("area %c", 'a'+i%20) }
 	cases := map[string]draftCase{
 		"codes": {files: one("a", cycle("3 9 27 81")), flags: kind("a=category"),
 			want: all(`name: a, kind: category, categories: \["3", "9", "27", "81"\]`)},
@@ -53,6 +54,10 @@ func TestEveryGuessHasAnOverride(t *testing.T) {
 			files: one("a", func(i int) string { return fmt.Sprint(i * 7919 % 10007) })},
 		"a key with a word": {flags: DraftFlags{Key: all("a")}, want: all(`{name: a, key: true}`),
 			files: one("a", func(i int) string { return cmp.Or(onlyIf(i == 7, "x"), fmt.Sprint(i*31)) })},
+		"a ticket": {want: all(`Ticket # +key`),
+			files: one("Ticket #", func(i int) string { return cmp.Or(onlyIf(i == 7, "x"), fmt.Sprint(900+i*31)) })},
+		"provinces": {files: one("address", from20), flags: kind("address=category"),
+			want: all(`address +input .*category \(20\)`)},
 		"not numbers": {files: one("a", cycle("1kg 2kg")), flags: kind("a=numeric"),
 			refusal: `(?s)column a .* cannot be numeric.*"1kg".*--missing`},
 		"no such kind":   {files: depots, flags: kind("price=money"), refusal: "the kinds are"},

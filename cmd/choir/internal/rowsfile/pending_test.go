@@ -43,6 +43,8 @@ func TestDraftListsStatuses(t *testing.T) {
 			flags: DraftFlags{Since: "booked", Pending: open.Pending}, want: all(`pending.*since: booked`)},
 		"a value that no row has": {files: twice("paid lost opens"), positive: "lost", flags: open,
 			want: all(`no row has the --pending value "Open"; did you mean "opens"`)},
+		"a list": {files: twice("paid lost open"), flags: DraftFlags{Pending: all("open,paid")},
+			refusal: "repeat --pending"},
 		"both flags": {files: twice("paid lost open"), positive: "open", flags: open,
 			refusal: "both --positive and --pending"},
 		"a rare status": {files: rare, positive: "lost",

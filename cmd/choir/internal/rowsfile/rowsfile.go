@@ -95,8 +95,8 @@ var hints = []struct {
 		"value means that the outcome is not known yet, draft with --pending VALUE, or add " +
 		"pending: [VALUE] to the label in the schema"},
 	{validate.ErrEncoding, "save the file as UTF-8: in a spreadsheet, choose CSV UTF-8 or .xlsx, or " +
-		"convert the file with iconv. If the error names an encoding, you can use --encoding " +
-		"NAME instead"},
+		"convert the file with iconv. If you know its encoding, name it instead, such as " +
+		"--encoding windows-1252"},
 	{infer.ErrLabel, "choose the column to predict with --label COLUMN"},
 	{validate.ErrOtherFile,
 		"choir reads CSV, JSON lines, Parquet, .xlsx and labelled texts, with or without gzip"},

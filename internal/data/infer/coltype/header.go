@@ -46,7 +46,7 @@ func Of(name string) Header {
 	}
 	last := words[len(words)-1]
 	h := Header{Name: in(naming, last), Class: in(classes, last), Time: anyIn(times, words),
-		ID: in(identifying, last) || words[0] == "id"}
+		ID: in(identifying, last) || words[0] == "id" || strings.HasSuffix(name, "#")}
 	// The subject is the name without generic words: "customer" in "billing customer id".
 	subject := slices.DeleteFunc(slices.Clone(words), func(w string) bool {
 		return in(identifying, w) || in(naming, w) || in(fillers, w)

@@ -463,3 +463,17 @@ func TestAFileThatIsSortedByItsLabelHasNoCalendar(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+// A remark such as "billed elsewhere" may stand in a closed row.
+func TestRemarksInTheLabelAreNotOpenRows(t *testing.T) {
+	d := draft(t, "{name: kg, kind: numeric, max: 99}, {name: x, kind: numeric, max: 99}")
+	*d.Schema.LabelColumn() = schemas.Column{Name: "y", Kind: schemas.Numeric, Max: 99, Remarks: true}
+	text := "at,y,kg,x\n"
+	for i := range 300 {
+		text += fmt.Sprintf("2025-06-%02d,%s,%d\n", 1+i/10,
+			when(i%5 == 0, "billed elsewhere,", fmt.Sprint(i%7, ",", i%9)), i%11)
+	}
+	if r := review(t, d, Config{Files: []File{write(t, text)}}); r.Rows != 0 || r.Excluded != nil {
+		t.Errorf("%+v", r)
+	}
+}

@@ -37,7 +37,7 @@ type row struct {
 	cells []cell
 	time  float64 // Unix seconds, or NaN
 	shop  string  // empty if unknown
-	// pending says that the label is. If its value is merely unlisted, the row may well be closed.
+	// pending says that the label is. If it is merely unlisted or a remark, the row may be closed.
 	pending, unlisted bool
 }
 
@@ -159,6 +159,8 @@ func (t *table) parseLine(probes []*parse.Probe, texts []string) *row {
 			r.time = number
 		case c == t.label && schemas.IsPending(&c.Column, texts[k]) && !probes[k].IsMissing(texts[k]):
 			r.pending, r.unlisted = true, !schemas.Declares(&c.Column, texts[k])
+		case c == t.label && c.Remarks && !schemas.IsBlank(texts[k]) && schemas.IsRemark(texts[k]):
+			r.pending, r.unlisted = true, true
 		case c == t.shop:
 			r.shop = strings.Clone(text)
 		case c.Since != "":
