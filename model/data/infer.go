@@ -8,8 +8,8 @@ import (
 )
 
 type (
-	// Draft is a schema inferred from the rows of a file, with notes on the decisions that the user
-	// must make. See [choir.example/internal/data/infer.Draft].
+	// Draft is a schema inferred from the rows of a file, with the columns that it omits and warnings
+	// for the user. See [choir.example/internal/data/infer.Draft].
 	Draft = infer.Draft
 	// DraftOptions holds the caller's hints about the columns of a file.
 	// See [choir.example/internal/data/infer.DraftOptions].

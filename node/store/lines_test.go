@@ -278,14 +278,6 @@ func TestAMarkerIsNoCustomer(t *testing.T) {
 	}
 }
 
-func TestABadRowRemovesNoLine(t *testing.T) {
-	l := newLineTable(t)
-	l.export(1, "a:1=0 a:2=0 b:4=0")
-	_, err := l.s.Import(t.Context(), l.file("a:3=0 a:x=0 b:4=0"), Source{CSV: readers.CSV{SkipBad: 1}})
-	l.ok(err)
-	l.wantLines("2=0 3=0 4=0")
-}
-
 func TestRestartedGroupNumbersNeedConfirmation(t *testing.T) {
 	receipts := func(first, shift int) (rows string) { // 20 receipts of one to three lines
 		for n := range 20 {

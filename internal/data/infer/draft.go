@@ -29,7 +29,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Draft is a schema inferred from a file, with notes on the decisions that the user should review.
+// Draft is a schema inferred from a file, with the columns that it omits and warnings for the user.
 type Draft struct {
 	Schema  *schemas.Schema
 	Rows    int               // number of rows read
@@ -53,7 +53,7 @@ type Draft struct {
 
 	local        []string          // see LocalColumns
 	allLabels    []string          // see WithAllLabels
-	inherited    []string          // see Inherits
+	inherited    []string          // see inherits
 	numbers      []string          // the candidates for History.Number, best first
 	leakWarnings map[string]string // the entries of Warnings that Exclude withdraws, by column
 }

@@ -286,7 +286,7 @@ func (c *collection) setEntity(d *Draft, column *sharedColumn) error {
 	d.Schema, d.Ignored = c.withoutIgnoring(d.Schema, d.Ignored, column)
 	s, k := d.Schema, schemas.ColumnIndex(d.Schema, column.name)
 	entity := schemas.Column{Name: column.name, Kind: schemas.Key, Entity: true,
-		Inherit: Inherits(d, column.name), Aliases: c.otherNames(column)}
+		Inherit: inherits(d, column.name), Aliases: c.otherNames(column)}
 	switch at := slices.Index(column.in, nil); {
 	case at >= 0:
 		return c.files[at].noColumn(column.name)

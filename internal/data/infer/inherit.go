@@ -218,7 +218,7 @@ func (d *drafter) markInherited(out *Draft) {
 	}
 }
 
-// Inherits reports whether a column, which the draft may ignore, needs Column.Inherit.
-func Inherits(d *Draft, column string) bool {
+// inherits reports whether a column, which the draft may ignore, needs Column.Inherit.
+func inherits(d *Draft, column string) bool {
 	return schemas.GroupIndex(d.Schema) >= 0 && slices.Contains(d.inherited, column)
 }

@@ -319,7 +319,7 @@ func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ig
 			continue
 		}
 		s.Columns = slices.Insert(s.Columns, 0, schemas.Column{Name: one.name, Kind: schemas.Key,
-			Key: true, Inherit: Inherits(d, one.name), Aliases: c.otherNames(one)})
+			Key: true, Inherit: inherits(d, one.name), Aliases: c.otherNames(one)})
 	}
 	return s, ignored
 }

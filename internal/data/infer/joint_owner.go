@@ -127,7 +127,7 @@ func (c *collection) setOwner(d *Draft, owner *sharedColumn) {
 	d.Schema.Columns = slices.DeleteFunc(d.Schema.Columns,
 		func(c schemas.Column) bool { return c.Name == owner.name })
 	d.Schema.Columns = slices.Insert(d.Schema.Columns, 0, schemas.Column{Name: owner.name, Owner: true,
-		Group: owner.all.group, Inherit: Inherits(d, owner.name),
+		Group: owner.all.group, Inherit: inherits(d, owner.name),
 		Aliases: c.otherNames(owner)})
 	d.Schema.Complete()
 }

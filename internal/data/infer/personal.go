@@ -136,9 +136,7 @@ const unsharedValues = "values that each belong to a single person"
 // one person. For example, regular customers' postcodes are frequent, but still identify them.
 func (d *drafter) hashUnsharedColumns() {
 	for _, p := range d.columns {
-		overridden := p.kind == schemas.Category && !p.header.Person
-		if p.personal != "" && !overridden && !p.header.Staff &&
-			(d.person == nil || p.values > d.person.values) &&
+		if p.personal != "" && !p.header.Staff && (d.person == nil || p.values > d.person.values) &&
 			len(p.distinct(fewWords+1)) > fewWords {
 			d.person = p
 		}
@@ -159,7 +157,7 @@ func (d *drafter) hashUnsharedColumns() {
 		}
 		if float64(p.values-unshared) < minCoverage*float64(p.values) {
 			p.asHashedID(d.rows)
-			p.personal = unsharedValues
+			p.personal, p.unlisted = unsharedValues, p.kind == schemas.Category
 		}
 	}
 }

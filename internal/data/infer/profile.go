@@ -21,6 +21,7 @@ type profile struct {
 	name         string
 	header       coltype.Header
 	zone         string // the time zone that the file declares for this column
+	offsets      offsets
 	probe        *parse.Probe
 	unit         string // unit (such as €) in the first file, if the profile combines several files
 	sampler      *sampler
@@ -136,7 +137,7 @@ func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile
 	p := &profile{name: name, header: coltype.Of(name), probe: probe, sampler: s,
 		words: map[string]int{}, bytesLeft: min(maxWordBytes, maxWordBytesTotal/among),
 		unique: true, whole: true, rising: true, bare: true, line: new(int), low: math.Inf(1),
-		high: math.Inf(-1), last: math.Inf(-1), score: math.NaN()}
+		high: math.Inf(-1), last: math.Inf(-1), offsets: offsets{}, score: math.NaN()}
 	if p.header.Item {
 		p.bytesLeft = min(maxItemBytes, itemShares*maxWordBytesTotal/among)
 	}
@@ -278,6 +279,7 @@ func (p *profile) try(t *candidate, text string) {
 		var x float64
 		t.rejected = schemas.ParseNumber(text, &x) == nil || !p.periods && schemas.IsPeriod(text)
 		p.clock = p.clock || schemas.ClockOnly(text)
+		p.offsets.observe(p.probe.YearFirst(text))
 	case c.Kind == schemas.Sequence:
 		p.sequence(text)
 	}

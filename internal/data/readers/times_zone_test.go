@@ -79,7 +79,7 @@ func TestDraftGivesAnInstantOneHour(t *testing.T) {
 		{"Local", time.DateTime, "UTC", "treated as UTC"},
 		{"", time.DateTime, "UTC", "treated as UTC"},
 		{"", time.DateOnly, "UTC", "treated as UTC"},
-		{"", "2006-01-02T15:04:05+09:00", "+09:00", "at the UTC offset +09:00"},
+		{"", "2006-01-02T15:04:05+09:00", "+09:00", "guessed from the UTC offsets"},
 		{"", time.RFC3339, "UTC", "in UTC, so hours"},
 	} {
 		file := "at,price,back\n"
@@ -110,14 +110,17 @@ func TestDraftGivesAnInstantOneHour(t *testing.T) {
 	}
 }
 
-func TestDraftTakesTheLargestOffset(t *testing.T) {
+func TestDraftGuessesAZoneFromAllOffsets(t *testing.T) {
 	t.Parallel()
 	for want, times := range map[string][]string{
-		"+01:00": {"2026-10-20T09:30:00+01:00", "2026-11-05T09:30:00+00:00"},
-		"-04:00": {"2026-07-05T09:30:00-04:00", "2026-12-05T09:30:00-05:00"},
-		"+03:00": {"2026-01-05T09:30:00+02:00", "2026-07-05T09:30:00+03:00"},
-		"+05:30": {"2026-07-05T09:30:00+05:30", "2026-07-05T09:30:00Z"},
-		"UTC":    {"2026-07-05T09:30:00+00:00"},
+		"Europe/Berlin":    {"2026-01-05T00:00:00+01:00"},
+		"Europe/London":    {"2026-10-20T09:30:00+01:00", "2026-11-05T09:30:00+00:00"},
+		"America/New_York": {"2026-07-05T09:30:00-04:00"},
+		"Europe/Athens":    {"2026-07-05T09:30:00+03:00", "2026-01-05T09:30:00+02:00"},
+		"+03:00":           {"2026-07-05T09:30:00+03:00"},
+		"+01:00":           {"2026-07-05T09:30:00+01:00", "2026-01-05T09:30:00+01:00"},
+		"+05:30":           {"2026-07-05T09:30:00+05:30", "2026-07-05T09:30:00Z"},
+		"UTC":              {"2026-07-05T09:30:00+00:00"},
 	} {
 		file := "at,price,back\n"
 		for i := range 60 {

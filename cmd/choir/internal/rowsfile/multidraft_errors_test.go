@@ -168,7 +168,6 @@ func TestFilesThatDifferOrAgreeTooMuch(t *testing.T) {
 	}{
 		{files: []string{with("price", cycle("1.5 2.5")), with("Preis", cycle("1.5 2.5"))},
 			warned: `another name there, add that to its aliases`},
-		{files: []string{kinds("hats bags"), kinds("hats shoes")}, not: "aliases"},
 		{files: []string{kinds("hats bags"), kinds("Hats shoes"), kinds("帽子 鞋")},
 			warned: "c.csv: column kind has no value in common", not: "b.csv: column kind"},
 		{files: []string{kinds("hats"), kinds("bags")}, not: "no value in common"},

@@ -46,7 +46,7 @@ func Of(name string) Header {
 	}
 	last := words[len(words)-1]
 	h := Header{Name: in(naming, last), Class: in(classes, last), Time: anyIn(times, words),
-		ID: in(identifying, last) || words[0] == "id" || strings.HasSuffix(name, "#")}
+		ID: in(identifying, last) || words[0] == "id"}
 	// The subject is the name without generic words: "customer" in "billing customer id".
 	subject := slices.DeleteFunc(slices.Clone(words), func(w string) bool {
 		return in(identifying, w) || in(naming, w) || in(fillers, w)
@@ -57,6 +57,9 @@ func Of(name string) Header {
 		return h
 	}
 	head := subject[len(subject)-1]
+	if strings.HasSuffix(name, "#") { // an id in "Order #", but a count in "Qty #"
+		h.ID = h.ID || in(events, head) || in(payments, head) || in(persons, head)
+	}
 	h.Outcome = len(subject) == 1 && in(outcomes, head) && !h.ID
 	h.Empty = len(subject) == 1 && !h.ID && !h.Outcome &&
 		(in(placeholders, head) || len(head) == 1)

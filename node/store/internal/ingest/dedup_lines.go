@@ -24,8 +24,7 @@ func (f *fileWriter) mergeLines(
 		return f.file.to.Import, markColumnsAdded(tx, absent)
 	}
 	p := &linePairs{pairs: tx.NewSorter(), obsolete: tx.NewSorter(), known: bitset{},
-		paired: bitset{}, items: tx.Schema().LabelColumn().Kind == schemas.ID,
-		keeps: done.Skipped.Rows > 0}
+		paired: bitset{}, items: tx.Schema().LabelColumn().Kind == schemas.ID}
 	defer p.reset()
 	filled, err := f.backfillTexts(ctx, old, absent, p.paired)
 	if err == nil {
@@ -88,9 +87,8 @@ func (f *fileWriter) checkUnpaired(
 // validateGroups returns a warning if the group numbers seem to name other orders than the stored
 // ones: most groups have no line in common with them, and many also have fewer lines.
 func (p *linePairs) validateGroups(s *schemas.Schema) []validate.Warning {
-	const minGroups, groupsPerRemoval = 10, 10
-	if p.unrelated < minGroups || p.unrelated <= p.related ||
-		groupsPerRemoval*p.obsolete.Len() < p.unrelated {
+	const minGroups, groupsPerLine = 10, 10
+	if p.unrelated < minGroups || p.unrelated <= p.related || groupsPerLine*p.surplus < p.unrelated {
 		return nil
 	}
 	return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely,

@@ -46,10 +46,9 @@ type linePairs struct {
 	partial  int            // groups of which the file has only a subset
 	doubtful int            // new rows without a group that may be changed versions of stored rows
 	items    bool           // the label is a purchased item, not an outcome
-	keeps    bool           // no line is removed, because the file has bad rows that may be such lines
 	// Of the groups that are both stored and in the file, `unrelated` counts those that have no line
-	// in common, and `related` the others.
-	related, unrelated int
+	// in common, and `related` the others. `surplus` counts the stored lines that got no successor.
+	related, unrelated, surplus int
 
 	stored, file []line // the unpaired lines of the current set
 	found        []sorter.Record
@@ -59,7 +58,7 @@ type linePairs struct {
 func (p *linePairs) reset() {
 	p.pairs.Close()
 	p.obsolete.Close()
-	p.partial, p.doubtful, p.related, p.unrelated = 0, 0, 0, 0
+	p.partial, p.doubtful, p.related, p.unrelated, p.surplus = 0, 0, 0, 0, 0
 }
 
 // describer returns a function that computes a row's line, and reports whether the row has a group
@@ -212,12 +211,12 @@ func (p *linePairs) replaceGroup(inputs, label func(line) uint64) (err error) {
 		p.pairBy(label, 0, 0)
 	}
 	p.pairBy(func(line) uint64 { return 0 }, 0, 0)
+	p.surplus += len(p.stored)
 	for _, l := range p.stored {
-		switch {
-		case !isOpen(l) && len(open) > 0: // an older version of the line, which has its outcome by now
+		if !isOpen(l) && len(open) > 0 { // the file may be older, so the line waits for its outcome
 			p.paired.add(open[0][lineID])
 			open = open[1:]
-		case !p.keeps:
+		} else {
 			err = cmp.Or(err, p.obsolete.Add(sorter.Record{l[lineID]}))
 		}
 	}
