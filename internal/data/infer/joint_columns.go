@@ -350,8 +350,8 @@ func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []stri
 		}
 		if without != nil && !schema.Columns[k].Filled {
 			warnings = append(warnings, fmt.Sprintf("column %s is absent or empty in %s; its values there "+
-				"are treated as missing. If it has another name there, add that to its aliases in the schema",
-				s.name, strings.Join(without, ", ")))
+				"are treated as missing. If it has another name there, add that to its aliases in the "+
+				"schema", s.name, strings.Join(without, ", ")))
 		}
 		if schema.Columns[k].Kind == schemas.Numeric && schema.Columns[k].Duration == "" {
 			warnings = append(warnings, c.unitWarnings(s)...)

@@ -29,7 +29,8 @@ func (d *drafter) validateFile(out *Draft) error {
 			case k >= 0 && (one.Kind == validate.Formulas ||
 				one.Kind == validate.Rounded && validate.Identifies(&out.Schema.Columns[k]) ||
 				one.Kind != validate.Rounded && out.Schema.Columns[k].Kind == schemas.Numeric):
-			case one.Kind == validate.Rounded && k < 0 && !p.fits(schemas.Time), one.Kind == validate.Formulas:
+			case one.Kind == validate.Rounded && k < 0 && !p.fits(schemas.Time),
+				one.Kind == validate.Formulas:
 				one.Level = validate.Possible
 			default:
 				continue
