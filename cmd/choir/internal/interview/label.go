@@ -30,7 +30,7 @@ func (v *interview) askLabel() (flags []Flag, err error) {
 		}
 		flags = flagsFor("label", name)
 		if !slices.Equal(name, q.proposal) {
-			// This only finds proposals. The next answers may cure its error.
+			// This only finds proposals. The next answers may fix its error.
 			draft, _ = v.Draft(slices.Concat(v.flags, flags))
 		}
 	}

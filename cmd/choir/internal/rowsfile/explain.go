@@ -18,7 +18,7 @@ func (from SchemaSource) showColumns(
 ) (*columntable.Table, error) {
 	table := columntable.New(d, *from.summaries, positive)
 	for i, c := range table.Columns {
-		reason, strong := openRows.Doubt(c.Name)
+		reason, strong := openRows.Suspicion(c.Name)
 		table.Columns[i].Suspect, table.Columns[i].Revealing = reason, c.Revealing || strong
 		if openRows != nil && slices.Contains(openRows.Added, c.Name) {
 			table.Columns[i].LaterDate = true

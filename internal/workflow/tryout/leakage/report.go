@@ -124,9 +124,9 @@ func (r *Report) Warnings() (all []string) {
 	return all
 }
 
-// Doubt says why a column may be known only afterwards, or returns "". `strong` is true unless the
+// Suspicion says why a column may be known only afterwards, or returns "". `strong` is false if the
 // column is only a suspect. r may be nil.
-func (r *Report) Doubt(column string) (reason string, strong bool) {
+func (r *Report) Suspicion(column string) (reason string, strong bool) {
 	r = cmp.Or(r, &Report{})
 	for _, f := range slices.Concat(r.Excluded, r.Kept, r.Suspects) {
 		if f.Column == column {

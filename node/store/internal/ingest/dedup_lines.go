@@ -70,18 +70,18 @@ func (f *fileWriter) checkUnpaired(
 ) (string, error) {
 	p.known.addAll(p.paired)
 	text, err := checkOverlap(ctx, f.tx, &f.file, p.known, absent, &f.src)
-	if err != nil || p.doubtful == 0 {
+	if err != nil || p.ambiguous == 0 {
 		return text, err
 	}
-	doubt := fmt.Sprintf("%s has %s with the time of a stored row but other values. Without a key "+
+	warning := fmt.Sprintf("%s has %s with the time of a stored row but other values. Without a key "+
 		"or group, a changed row is stored twice, and equal rows of different files count as one",
-		f.src.Name, format.Count(p.doubtful, "row"))
+		f.src.Name, format.Count(p.ambiguous, "row"))
 	if f.src.Overlap == OverlapRefuse {
 		if _, err := checkOverlap(ctx, f.tx, &f.file, nil, absent, &f.src); err != nil {
-			return "", fmt.Errorf("%s. %w", doubt, err)
+			return "", fmt.Errorf("%s. %w", warning, err)
 		}
 	}
-	return doubt + "; " + cmp.Or(text, "if either matters, give the table a key"), nil
+	return warning + "; " + cmp.Or(text, "if either matters, give the table a key"), nil
 }
 
 // validateGroups returns a warning if the group numbers seem to name other orders than the stored

@@ -39,13 +39,13 @@ const maxSetLines = 1 << 16
 
 // linePairs decides which stored row each row of a file stands for, in a table without a key.
 type linePairs struct {
-	pairs    *sorter.Sorter // (incoming row, stored row)
-	obsolete *sorter.Sorter // stored rows that their group no longer has
-	known    bitset         // incoming rows whose set has stored rows
-	paired   bitset         // incoming rows that are stored; those not in `pairs` change nothing
-	partial  int            // groups of which the file has only a subset
-	doubtful int            // new rows without a group that may be changed versions of stored rows
-	items    bool           // the label is a purchased item, not an outcome
+	pairs     *sorter.Sorter // (incoming row, stored row)
+	obsolete  *sorter.Sorter // stored rows that their group no longer has
+	known     bitset         // incoming rows whose set has stored rows
+	paired    bitset         // incoming rows that are stored; those not in `pairs` change nothing
+	partial   int            // groups of which the file has only a subset
+	ambiguous int            // new rows without a group that may be changed versions of stored rows
+	items     bool           // the label is a purchased item, not an outcome
 	// Of the groups that are both stored and in the file, `unrelated` counts those that have no line
 	// in common, and `related` the others. `surplus` counts the stored lines that got no successor.
 	related, unrelated, surplus int
@@ -58,7 +58,7 @@ type linePairs struct {
 func (p *linePairs) reset() {
 	p.pairs.Close()
 	p.obsolete.Close()
-	p.partial, p.doubtful, p.related, p.unrelated, p.surplus = 0, 0, 0, 0, 0
+	p.partial, p.ambiguous, p.related, p.unrelated, p.surplus = 0, 0, 0, 0, 0
 }
 
 // describer returns a function that computes a row's line, and reports whether the row has a group
@@ -183,7 +183,7 @@ func (p *linePairs) pairSet(grouped bool) (err error) {
 	} else {
 		// No final label changes, so one more row in a file is at most one more row for a private job.
 		p.pairBy(inputs, lineOpen, 0)
-		p.doubtful += min(len(p.stored), len(p.file))
+		p.ambiguous += min(len(p.stored), len(p.file))
 	}
 	for _, pair := range p.found {
 		err = cmp.Or(err, p.pairs.Add(pair))
