@@ -413,6 +413,8 @@ func SchemaNeeds(schema []byte) uint32 {
 			Duration, Since json.RawMessage
 			Group, Inherit  json.RawMessage
 			Entity, Remarks json.RawMessage
+			Session, Event  json.RawMessage
+			Search          json.RawMessage
 		}
 	}
 	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
@@ -436,6 +438,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			protocol.ExtendedColumns.NeededIf(extended),
 			protocol.TimeZones.NeededIf(c.Zone != nil),
 			protocol.Remarks.NeededIf(c.Remarks != nil),
+			protocol.EventLogs.NeededIf(c.Session != nil || c.Event != nil || c.Search != nil),
 			protocol.TextEncoders.NeededIf(c.Keep != nil || c.Encoder != nil),
 		)
 		version = max(version, protocol.HistoryFeatures.NeededIf(c.Entity != nil))

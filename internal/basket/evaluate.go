@@ -13,7 +13,7 @@ const (
 	ShortHistory = 2
 )
 
-// Outcome holds the NDCG@10 of the predictions for one basket. They used only earlier purchases.
+// Outcome holds the NDCG@10 of the predictions for one basket or event. They used only earlier rows.
 type Outcome struct {
 	Customer                  float64
 	Served, Popular, BuyAgain float64
@@ -22,6 +22,12 @@ type Outcome struct {
 	HasNew                bool
 	ServedNew, PopularNew float64
 	Short                 bool // the customer had at most ShortHistory baskets
+
+	// An event's outcome has Next or Purchase set. Its Customer is the visitor, and BuyAgain is the
+	// result of listing the recently viewed items.
+	Next     bool // the item differs from the current one, which was not offered
+	Repeat   bool // Next is true, and the session had the item before; otherwise HasNew is true
+	Purchase bool // the item was bought, and was predicted from the events before its order
 }
 
 // Loss combines the results on all items and on new items. It is between 0 and 1.

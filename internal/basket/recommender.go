@@ -55,6 +55,11 @@ type Query struct {
 	SharedOnly bool    // predict as if Options.Local were false
 	Exclude    []int32 // items to omit
 	Candidates []int32 // if not nil, omit all other items
+
+	// The rest applies to event logs. There, With lists further views, oldest first.
+	Session  float64   // the first value of the session's hash; NaN or 0 if there is none
+	Words    []float64 // see schemas.EventLayout.Words
+	Purchase bool      // predict the purchase instead of the next view
 }
 
 // Knows reports whether the log has a customer's history. Receipts need none.

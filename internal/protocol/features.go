@@ -254,6 +254,8 @@ const (
 	BoundedCounts Feature = V6
 	// AnonymousBaskets lets a schema of baskets have a group column and no owner column.
 	AnonymousBaskets Feature = V6
+	// EventLogs adds the column keys session, event, purchase and search, and their recommender.
+	EventLogs Feature = V6
 	// UnlistedLabels makes evaluations count rows with an unlisted class or item as misses.
 	UnlistedLabels Feature = V6
 	// Scorecards compares a release with each node's own baselines, and adds verdicts to backtests.

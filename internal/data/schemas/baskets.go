@@ -40,6 +40,10 @@ const MaxQuantity = 1e9
 // qualifiesPurchase reports whether the column only says whether its row counts as a purchase.
 func (c *Column) qualifiesPurchase() bool { return c.Quantity || c.Cancelled }
 
+// describesAction reports whether the column says what happened in its row. Only a node's log reads
+// it, so it is no feature and has no statistics.
+func (c *Column) describesAction() bool { return c.qualifiesPurchase() || c.Event || c.Search }
+
 // completePurchase sets the default kind and range of a quantity or cancelled column.
 func (c *Column) completePurchase() {
 	switch {

@@ -103,7 +103,7 @@ func sameEssence(a, b Column) bool {
 func essence(c Column) Column {
 	c.Categories, c.Aliases, c.Zone, c.NoneOf, c.Pending = nil, nil, "", nil, nil
 	c.Group, c.Entity, c.Inherit, c.Shareable = false, false, false, false
-	c.Remarks = false
+	c.Remarks, c.Purchase = false, nil
 	if c.Cancelled { // each shop may have its own words for a cancellation
 		c.OneOf, c.Filled = nil, false
 	}
@@ -186,7 +186,7 @@ func SameInputs(a, b *Schema) bool {
 			History: s.History}
 		for _, c := range s.Columns {
 			c.Zone, c.Inherit = "", false
-			if !c.isIdentifier() && !c.qualifiesPurchase() {
+			if !c.isIdentifier() && !c.describesAction() {
 				out.Columns = append(out.Columns, c)
 			}
 		}

@@ -7,6 +7,7 @@ package schemas
 //   - the kind of a key, owner, group or entity column
 //   - the kind and unit of a column with oneOf, filled, duration or since
 //   - the kind and range of a quantity or cancelled column
+//   - the kind of a session, event or search column
 //   - the pixel columns of an image
 //
 // It also normalises names and categories to Unicode NFC, to match the values read from files. It
@@ -25,6 +26,7 @@ func (s *Schema) Complete() {
 		composeAll(c.OneOf)
 		composeAll(c.NoneOf)
 		composeAll(c.Pending)
+		composeAll(c.Purchase)
 		c.complete()
 	}
 	s.completeHistory()
@@ -42,6 +44,7 @@ func (c *Column) complete() {
 	c.completeKept()
 	c.completeDerived()
 	c.completePurchase()
+	c.completeEvent()
 	if c.Hashed && c.Owner && c.Max == 0 {
 		c.Max = OwnerHashes
 	}

@@ -29,12 +29,13 @@ const (
 func (c *Column) isIdentifier() bool { return c.Kind == Key || c.Owner }
 
 // IsOnlyKey reports whether the column serves only to identify rows, so that a job's schema omits it.
-func IsOnlyKey(c *Column) bool { return c.Kind == Key && !c.Group && !c.Entity }
+func IsOnlyKey(c *Column) bool { return c.Kind == Key && !c.Group && !c.Entity && !c.Session }
 
 // completeIdentity sets the default kind of a key or owner column that does not specify one.
 func (c *Column) completeIdentity() {
 	bare := (c.Kind == "" || c.Kind == ID) && c.Max == 0 && c.Categories == nil && c.Part == ""
 	switch {
+	case c.Session: // see completeEvent
 	case c.Owner && bare:
 		c.Kind, c.Hashed, c.Entity = ID, true, false // an owner can always be an entity
 	case (c.Group || c.Entity) && (bare || c.Kind == Key):
@@ -53,7 +54,7 @@ func (c *Column) checkKeyColumn(label bool) error {
 	const alone = "remove all settings except name and key, so that the column is only a key and " +
 		"not a feature"
 	switch {
-	case c.Kind == Key && (!c.Key && !c.Group && !c.Entity || c.Required):
+	case c.Kind == Key && (!c.Key && IsOnlyKey(c) || c.Required):
 		return errors.New("a column of kind key must have key: true and must not set required")
 	case !c.Key:
 	case label && c.Kind != ID:
@@ -130,7 +131,7 @@ func LogsPredictions(s *Schema) bool { return s != nil && s.LogPredictions && Ca
 // WithoutKeys returns the form of the schema that jobs and models use. It differs from s as
 // follows:
 //
-//   - Columns of kind Key are moved to the Ignore list, except for group and entity columns.
+//   - Columns of kind Key are moved to the Ignore list, except for groups, entities and sessions.
 //   - The columns of the history features are appended.
 //   - The Key field of all other columns is cleared.
 //   - The Grow setting and the column aliases are moved to an unexported field, so the result can

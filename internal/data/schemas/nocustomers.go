@@ -6,7 +6,7 @@ import "fmt"
 // Such a column rules out Schema.NoCustomers.
 func CustomerColumn(s *Schema) string {
 	for _, c := range s.Columns {
-		if c.Owner || c.Group {
+		if c.Owner || c.Group || c.Session {
 			return c.Name
 		}
 	}
@@ -15,7 +15,8 @@ func CustomerColumn(s *Schema) string {
 
 func (s *Schema) checkNoCustomers() error {
 	if name := CustomerColumn(s); s.NoCustomers && name != "" {
-		return fmt.Errorf("noCustomers is not allowed, because %s is an owner or group column", name)
+		return fmt.Errorf("noCustomers is not allowed, because %s is an owner, session or group "+
+			"column", name)
 	}
 	return nil
 }

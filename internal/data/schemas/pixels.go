@@ -70,7 +70,7 @@ func (s *Schema) imageColumn() *Column {
 // columns of kind Key.
 func (s *Schema) ownColumns() (n int) {
 	for i := range s.Columns {
-		if c := &s.Columns[i]; !c.isIdentifier() && !c.qualifiesPurchase() {
+		if c := &s.Columns[i]; !c.isIdentifier() && !c.describesAction() {
 			n++
 		}
 	}

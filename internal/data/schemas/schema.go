@@ -158,6 +158,15 @@ type Column struct {
 	// Cancelled marks a boolean column of a purchase log. A row in which it is true is not a
 	// purchase. The column is not a feature.
 	Cancelled bool `json:"cancelled,omitempty"`
+	// Session marks the column of an event log that identifies a visit. It stores a hash of the id.
+	Session bool `json:"session,omitempty"`
+	// Event marks the category column of an event log that says what the visitor did.
+	Event bool `json:"event,omitempty"`
+	// Purchase lists the values of an event column that mean a purchase.
+	Purchase []string `json:"purchase,omitempty"`
+	// Search marks the text column of an event log that holds search terms. It stores hashed words,
+	// which stay on the node.
+	Search bool `json:"search,omitempty"`
 	// Shareable lets a node propose frequent new values of this list for a plain job's schema. It is
 	// not part of a job's schema.
 	Shareable bool `json:"shareable,omitempty"`
@@ -283,7 +292,7 @@ func (s *Schema) Validate() error {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
 	if err := cmp.Or(s.checkDerived(), s.checkGroup(), s.checkLabelDelay(),
-		s.checkBaskets()); err != nil {
+		s.checkEvents(), s.checkBaskets()); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
 	if err := s.checkSplitBy(); err != nil {
@@ -422,6 +431,9 @@ func (c *Column) checkFields() error {
 		{c.FromHistory, "fromHistory", []Kind{Numeric}},
 		{c.Quantity, "quantity", []Kind{Numeric}},
 		{c.Cancelled, "cancelled", []Kind{Boolean}},
+		{c.Session, "session", []Kind{Key}},
+		{c.Event, "event", []Kind{Category}},
+		{c.Search, "search", []Kind{Text}},
 		{c.Part == "" && (c.Of != "" || c.By != ""), "of or by", []Kind{Sequence}},
 	} {
 		if f.set && !slices.Contains(f.belong, c.Kind) {
@@ -536,7 +548,7 @@ func (c *Column) values() int {
 func (s *Schema) Tables() (tables []int) {
 	for i := range s.Columns {
 		switch c := &s.Columns[i]; {
-		case c.Name == s.Label || c.Owner:
+		case c.Name == s.Label || c.Owner || c.Search:
 		case c.Kind == ID || c.Kind == Sequence:
 			tables = append(tables, int(c.Max)+1)
 		case c.hashesText():
@@ -633,10 +645,11 @@ func (s *Schema) FeatureColumns() []Column {
 	return of
 }
 
-// Feature reports whether the column can be a model input. Time, owner, quantity and cancelled
-// columns and columns of the kind `Key` cannot. It does not check whether the column is the label.
+// Feature reports whether the column can be a model input. Time, owner, quantity, cancelled, event
+// and search columns and columns of the kind `Key` cannot. It does not check whether the column is
+// the label.
 func (c *Column) Feature() bool {
-	return c.Kind != Time && !c.isIdentifier() && !c.qualifiesPurchase()
+	return c.Kind != Time && !c.isIdentifier() && !c.describesAction()
 }
 
 // width returns the number of features that the column produces with the standard input encoding.

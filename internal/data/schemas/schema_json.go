@@ -18,7 +18,7 @@ var schemaKeys = []string{
 	"oneOf", "filled", "duration", "since", "group", "inherit", "labelDelay",
 	"baskets", "quantity", "cancelled", "shareable", "testSplit", "splitBy",
 	"history", "number", "horizon", "step", "entity", "fromHistory", "logPredictions",
-	"noneOf", "pending", "replaceGroups", "remarks",
+	"noneOf", "pending", "replaceGroups", "remarks", "session", "event", "purchase", "search",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong

@@ -61,7 +61,8 @@ func (s *Schema) checkSequence(c *Column) error {
 	case c.By == "":
 		return errors.New("by is missing; set it to the id column that identifies the user of " +
 			"each history")
-	case by < 0 || s.Columns[by].Kind != ID && !s.namesReceipts(c.By) || by == of:
+	case by < 0 || by == of ||
+		s.Columns[by].Kind != ID && !s.Columns[by].Session && !s.namesReceipts(c.By):
 		return fmt.Errorf("by is %q; expected the name of an id column other than the source column",
 			c.By)
 	case s.Columns[of].Min < 1 || s.Columns[of].Max > c.Max:

@@ -44,7 +44,7 @@ func (s *Schema) standardLen() int {
 }
 
 func (c *Column) statLen() int {
-	if c.qualifiesPurchase() {
+	if c.describesAction() {
 		return 0
 	}
 	switch c.Kind {
@@ -203,7 +203,7 @@ func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 	at := 0
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if c.Name == s.Label || c.qualifiesPurchase() {
+		if c.Name == s.Label || c.describesAction() {
 			t.columns = append(t.columns, columnStats{})
 			continue
 		}

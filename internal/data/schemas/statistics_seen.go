@@ -34,7 +34,7 @@ func (t *Statistics) Seen(i int) Seen {
 	c, cs := &t.schema.Columns[i], t.columns[i]
 	sums := t.sums[t.schema.standardLen()-t.schema.labelLen():]
 	switch {
-	case c.qualifiesPurchase():
+	case c.describesAction():
 		return Seen{}
 	case c.Name != t.schema.Label:
 		sums = t.sums

@@ -164,9 +164,9 @@ func (s *Schema) hasQuantiles(c *Column) bool {
 }
 
 // choices returns the number of possible values of a boolean or category column, or 0 for other
-// kinds and for a cancelled column.
+// kinds and for a cancelled or event column.
 func (c *Column) choices() int {
-	if c.Cancelled {
+	if c.describesAction() {
 		return 0
 	}
 	switch c.Kind {
