@@ -1,7 +1,6 @@
 package state
 
 import (
-	"choir.example/internal/basket"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/reasons"
@@ -45,5 +44,5 @@ func (s *State) isFirstWithBacktest(r Release) bool {
 	return false
 }
 
-// IsBaskets reports whether the release is a basket recommender.
-func (r *Release) IsBaskets() bool { return r.Label == basket.Kind }
+// IsBaskets reports whether the release is a basket recommender, of purchases or of events.
+func (r *Release) IsBaskets() bool { return scorecard.LogOfKind(r.Label) != nil }

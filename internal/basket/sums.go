@@ -2,14 +2,18 @@ package basket
 
 import (
 	"math"
+	"slices"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
 )
 
-// Kind takes the place of the label's kind for a basket recommender, whose metrics differ from
-// those of other recommenders. See task.ByKind.
-const Kind schemas.Kind = "basket"
+// These take the place of the label's kind for the recommenders of a purchase log and of an event
+// log, whose metrics differ from those of other recommenders. See task.ByKind.
+const (
+	Kind      schemas.Kind = "basket"
+	EventKind schemas.Kind = "event"
+)
 
 // These constants index the Sums of a basket recommender's evaluation. SumNew and SumShort count
 // baskets, and the others add up their NDCG@10. All are in units of 1/SumUnit.
@@ -29,13 +33,27 @@ const (
 	SumUnit = 1_000_000
 )
 
-// Sum returns the totals of outcomes, which add up exactly over nodes. Each basket is one example,
-// and is correct if any of its items was recommended.
+// The Sums of an event log continue with three slices. Each is laid out like the one at SumShort,
+// which stays zero: the number of events, then the totals of the model and of the two baselines.
+const (
+	SumNext = SumsLen + iota*SliceLen
+	SumRepeat
+	SumPurchase
+	EventSumsLen
+
+	SliceLen = SumsLen - SumShort
+)
+
+// Sum returns the totals of outcomes, which add up exactly over nodes. Each basket or event is one
+// example, and is correct if any of its items was recommended.
 func Sum(outcomes []Outcome) (e eval.Evaluation) {
 	if len(outcomes) == 0 {
 		return e
 	}
 	e.Examples, e.Sums = int64(len(outcomes)), make([]int64, SumsLen)
+	if slices.ContainsFunc(outcomes, func(o Outcome) bool { return o.Next || o.Purchase }) {
+		e.Sums = make([]int64, EventSumsLen)
+	}
 	add := func(first int, values ...float64) {
 		for i, v := range values {
 			e.Sums[first+i] += int64(math.Round(v * SumUnit))
@@ -50,8 +68,10 @@ func Sum(outcomes []Outcome) (e eval.Evaluation) {
 		if o.HasNew {
 			add(SumNew, 1, o.ServedNew, o.PopularNew)
 		}
-		if o.Short {
-			add(SumShort, 1, o.Served, o.Popular, o.BuyAgain)
+		for i, has := range [...]bool{o.Short, o.Next, o.Repeat, o.Purchase} {
+			if has {
+				add(SumShort+i*SliceLen, 1, o.Served, o.Popular, o.BuyAgain)
+			}
 		}
 	}
 	return e

@@ -126,8 +126,8 @@ func LabelKind(schema []byte) schemas.Kind {
 // existing evaluation sums and compute metrics from them. For an unknown kind, it returns the task
 // for a boolean label.
 func ByKind(kind schemas.Kind) Task {
-	if kind == basket.Kind {
-		return basketTask{}
+	if kind == basket.Kind || kind == basket.EventKind {
+		return basketTask{events: kind == basket.EventKind}
 	}
 	if k, ok := tasks[kind]; ok {
 		return k.sums

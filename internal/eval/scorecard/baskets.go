@@ -12,7 +12,7 @@ import (
 )
 
 // A basket recommender predicts from a node's log instead of a row, so it is scored on the outcomes
-// of baskets. To add a baseline or a slice, extend BasketBaselines or BasketSlices.
+// of baskets or events. To add a baseline or a slice, extend a Log.
 
 // LocalRecommender returns the recommender that a node can train without a federation.
 func LocalRecommender(l *basket.Log, repeats bool) *basket.Recommender {
@@ -35,14 +35,12 @@ func ScoreBaskets(addTests func(), all ...*basket.Recommender) (outcomes [][]bas
 
 // CombineBaskets is Combine for a basket recommender.
 func CombineBaskets(perNode ...[]basket.Outcome) Metrics {
-	return Combine(task.ByKind(basket.Kind), Scores{Sums: basket.Sum(slices.Concat(perNode...))})
+	sum := basket.Sum(slices.Concat(perNode...))
+	return Combine(LogOfSums(sum.Sums).Task(), Scores{Sums: sum})
 }
 
-// BasketFigures returns the metrics of CombineBaskets that a table shows, with column titles.
-func BasketFigures() []task.Figure {
-	return []task.Figure{{Key: "ndcg@10", Title: "NDCG@10"}, {Key: "new_ndcg@10", Title: "new items"},
-		{Key: "short_ndcg@10", Title: "short history"}, {Key: "hr@10", Title: "HR@10"}}
-}
+// BasketFigures returns the Figures of a purchase log.
+func BasketFigures() []task.Figure { return PurchaseLog.Figures }
 
 // BasketBaseline is a recommendation that a node can make without a model.
 type BasketBaseline struct {
@@ -58,10 +56,12 @@ var (
 	BuyAgain = &BasketBaseline{"buy_again", "buy-again",
 		"recommending each customer's earlier purchases",
 		func(o basket.Outcome) float64 { return o.BuyAgain }}
+	RecentlyViewed = &BasketBaseline{"recently_viewed", "recently viewed",
+		"recommending each visitor's recently viewed items", BuyAgain.score}
 )
 
-// BasketBaselines returns all baselines of a basket recommender.
-func BasketBaselines() []*BasketBaseline { return []*BasketBaseline{Popularity, BuyAgain} }
+// BasketBaselines returns the baselines of a purchase log.
+func BasketBaselines() []*BasketBaseline { return PurchaseLog.Baselines() }
 
 // Of returns the baseline's outcomes on the same baskets. It ranks new items by popularity.
 func (b *BasketBaseline) Of(outcomes []basket.Outcome) (own []basket.Outcome) {
@@ -76,36 +76,63 @@ func (b *BasketBaseline) Of(outcomes []basket.Outcome) (own []basket.Outcome) {
 type Slice struct {
 	Key, Title string
 	Baselines  []*BasketBaseline
+	// ReportOnly is true if the slice must not decide a verdict, because its cases are selected by
+	// their outcome in a way that favours a baseline.
+	ReportOnly bool
 	// score returns a basket's NDCG, and whether the basket is in the slice.
 	score func(basket.Outcome) (float64, bool)
 	// sum indexes the model's total in basket.Sum. The baselines' totals follow it. The number of
 	// baskets precedes it, unless the slice has all baskets.
 	sum    int
-	phrase string // for a release's verdict
+	Phrase string // for a release's verdict and metrics
 }
 
 // Receipts is the key of the only slice of a log without customers.
 const Receipts = "receipts"
 
-// BasketSlices returns the slices for a schema, which may be nil. The first has all baskets.
+// BasketSlices returns the slices for a schema, which may be nil. The first has all cases.
 func BasketSlices(s *schemas.Schema) []Slice {
-	whole := func(o basket.Outcome) (float64, bool) { return o.Served, true }
-	unseen := func(o basket.Outcome) (float64, bool) { return o.ServedNew, o.HasNew }
-	short := func(o basket.Outcome) (float64, bool) { return o.Served, o.Short }
-	popular, all := []*BasketBaseline{Popularity}, BasketBaselines()
 	if schemas.HasReceipts(s) { // without histories, all slices are the same
-		return []Slice{{Receipts, "the rest of a receipt", popular, whole, basket.SumServed, Receipts}}
+		return []Slice{{Key: Receipts, Title: "the rest of a receipt", Phrase: Receipts,
+			Baselines: []*BasketBaseline{Popularity}, score: everyCase, sum: basket.SumServed}}
 	}
-	return []Slice{
-		{"whole_baskets", "whole baskets", all, whole, basket.SumServed, "whole baskets"},
-		{"new_items", "items new to the customer", popular, unseen, basket.SumNewServed, "new items"},
-		{"short_history", "customers with a short history", all, short, basket.SumShortServed,
-			"short histories"},
-	}
+	return slices.Clone(LogOf(s).Slices)
 }
 
-// JointConfidence returns the level at which the intervals of all slices hold together.
-func JointConfidence(all []Slice) float64 { return 1 - (1-Confidence)/float64(len(all)) }
+// ShownSlices returns those of BasketSlices that a report on the outcomes shows; see Slice.Shown.
+// A purchase log keeps its empty slices.
+func ShownSlices(s *schemas.Schema, outcomes []basket.Outcome) []Slice {
+	e := basket.Sum(outcomes)
+	return slices.DeleteFunc(BasketSlices(s), func(part Slice) bool {
+		return schemas.IsEventLog(s) && !part.Shown(e.Examples, e.Sums)
+	})
+}
+
+// Shown reports whether the slice is worth showing, given the totals of basket.Sum. The first slice
+// always is. The others need cases, and the next items must not be all of them.
+func (s Slice) Shown(cases int64, sums []int64) bool {
+	count, _ := s.Totals(cases, sums)
+	return s.sum == basket.SumServed ||
+		count > 0 && (s.sum != basket.SumNext+1 || count < cases*basket.SumUnit)
+}
+
+// Totals picks the slice's part of the totals of basket.Sum: its number of cases, and the sums of
+// NDCG for the model and then for each baseline. All are in units of 1/basket.SumUnit.
+func (s Slice) Totals(cases int64, sums []int64) (count int64, ndcg []int64) {
+	all := make([]int64, basket.EventSumsLen)
+	copy(all, sums)
+	count = cases * basket.SumUnit
+	if s.sum != basket.SumServed {
+		count = all[s.sum-1]
+	}
+	return count, all[s.sum:][:1+len(s.Baselines)]
+}
+
+// JointConfidence returns the level at which the intervals of all deciding slices hold together.
+func JointConfidence(all []Slice) float64 {
+	deciding := slices.DeleteFunc(slices.Clone(all), func(s Slice) bool { return s.ReportOnly })
+	return 1 - (1-Confidence)/float64(len(deciding))
+}
 
 // Of returns the outcomes of the slice's baskets, with the slice's score as Served.
 func (s Slice) Of(outcomes []basket.Outcome) (some []basket.Outcome) {

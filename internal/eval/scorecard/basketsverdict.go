@@ -8,36 +8,37 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// minBaskets is the number of baskets that a slice needs to affect a verdict.
+// minBaskets is the number of baskets or events that a slice needs to affect a verdict.
 const minBaskets = 50
 
 // JudgeBaskets compares a recommender with its baselines, given the totals of basket.Sum. `base` is
 // popularity on whole baskets. `why` is nil if the model beats popularity on some slice, and is not
 // clearly below a baseline on any. It need not beat buy-again, which is often the best prediction
-// of a whole basket but cannot recommend new items.
+// of a whole basket but cannot recommend new items. The same holds for recently viewed items and
+// the purchase in an event log.
 func JudgeBaskets(baskets int64, sums []int64) (own, base *choirv1.Figure, why *reasons.Reason) {
-	var s [basket.SumsLen]int64
-	copy(s[:], sums)
+	log := LogOfSums(sums)
+	_, whole := log.Slices[0].Totals(baskets, sums)
 	mean := func(sum int64) *choirv1.Figure {
-		f := BasketFigures()[0]
+		f := log.Figures[0]
 		return &choirv1.Figure{Key: f.Key, Title: f.Title,
 			Millionths: (sum + baskets/2) / max(baskets, 1)}
 	}
-	own, base = mean(s[basket.SumServed]), mean(s[basket.SumPopular])
-	size := format.Count(baskets, "basket")
+	own, base = mean(whole[0]), mean(whole[1])
+	size := format.Count(baskets, log.Unit)
 	if baskets < minBaskets {
 		return own, base, reasons.New(reasons.TooFewEvaluated, size, minBaskets)
 	}
 	why = reasons.New(reasons.AtBaseline, Popularity.phrase, size)
-	for _, slice := range BasketSlices(nil) {
-		count, served := baskets*basket.SumUnit, s[slice.sum]
-		if slice.sum != basket.SumServed {
-			count = s[slice.sum-1]
+	for _, slice := range log.Slices {
+		if slice.ReportOnly {
+			continue
 		}
+		count, ndcg := slice.Totals(baskets, sums)
 		for i, b := range slice.Baselines {
-			other := s[slice.sum+1+i]
+			served, other := ndcg[0], ndcg[1+i]
 			if leads(other, served, count, 2) {
-				return own, base, reasons.New(reasons.BelowBaseline, b.phrase, slice.phrase)
+				return own, base, reasons.New(reasons.BelowBaseline, b.phrase, slice.Phrase)
 			}
 			if b == Popularity && leads(served, other, count, 1) {
 				why = nil

@@ -16,7 +16,7 @@
 //	all = all.Plus(sheet.Card(0)) // on the leader
 //	summary := all.Summary(kind, metric, scorecard.Confidence)
 //
-// To add a baseline, extend [BaselinesOf] and [Scorer.Baselines], or [BasketSlices] for a model that
+// To add a baseline, extend [BaselinesOf] and [Scorer.Baselines], or a [Log] for a model that
 // predicts from a node's log. A new kind of label also needs [CardFigures] and a rule in live.go. No
 // result of this package decides whether a model is released.
 package scorecard

@@ -2,6 +2,7 @@ package jobspec
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 
 	"choir.example/fedavg"
@@ -307,11 +308,21 @@ func Task(spec *choirv1.JobSpec) task.Task {
 	return task.ByKind(TaskKind(spec))
 }
 
-// TaskKind returns the kind of a job's label, or basket.Kind for a basket recommender.
+// TaskKind returns the kind of a job's label. For a basket recommender, it returns basket.Kind or
+// basket.EventKind.
 func TaskKind(spec *choirv1.JobSpec) schemas.Kind {
 	kind := task.LabelKind(spec.Schema)
-	if kind == schemas.ID && Declare(spec).Family.Baskets {
-		return basket.Kind
+	if kind != schemas.ID || !Declare(spec).Family.Baskets {
+		return kind
 	}
-	return kind
+	var s struct {
+		Columns []struct{ Session, Event, Search bool }
+	}
+	_ = json.Unmarshal(spec.Schema, &s) // LabelKind has read the schema
+	for _, c := range s.Columns {
+		if c.Session || c.Event || c.Search {
+			return basket.EventKind
+		}
+	}
+	return basket.Kind
 }
