@@ -19,15 +19,15 @@ import (
 type Head struct {
 	// for a numeric label: lower and upper quantile of a prediction interval, such as [0.1, 0.9]
 	Quantiles []float64 `json:"quantiles,omitempty" yaml:"quantiles"`
-	// for a label of kind id: the type of recommender: "baskets" for the next basket; "neural",
-	// "counts" or "both" for the next item of a sequence; default baskets if the schema sets
-	// baskets, otherwise neural
+	// for a label of kind id: the type of recommender: "baskets" for the next basket; "events" for
+	// a visitor's next view or purchase; "neural", "counts" or "both" for the next item of a
+	// sequence; default events for an event log, baskets if the schema sets baskets, otherwise neural
 	Recommend string `json:"recommend,omitempty" yaml:"recommend"`
 	// for co-occurrence counts: the n-th newest item of a history has weight 1/n^recency; default
 	// 1.5
 	Recency float64 `json:"recency,omitempty" yaml:"recency" usual:"1.5"`
 	// for a label of kind id: also recommend items that a customer has already bought, such as
-	// milk, and include repeat purchases in the metrics; default true for recommend: baskets
+	// milk, and include repeat purchases in the metrics; default true for baskets and events
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
 	// initialisation of the last layer: random or base-rate. With base-rate, the initial model
 	// predicts the label's frequency or mean for every row, which helps with rare labels; default
@@ -47,12 +47,14 @@ const (
 	RecommendCounts  = "counts"
 	RecommendBoth    = "both"
 	RecommendBaskets = "baskets"
+	RecommendEvents  = "events"
 )
 
 // recommenders maps a value of Head.Recommend to the kind of final layer that it adds to the
 // network. Values that add no layer are absent.
 var recommenders = map[string]string{RecommendCounts: families.CountsKind,
-	RecommendBoth: families.MixedKind, RecommendBaskets: families.BasketsKind}
+	RecommendBoth: families.MixedKind, RecommendBaskets: families.BasketsKind,
+	RecommendEvents: families.EventsKind}
 
 // maxNeighbours is the maximum number of related items that a co-occurrence recommender keeps for
 // each item.
@@ -97,8 +99,8 @@ func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, 
 	case recommenders[h.Recommend] != "":
 		spec, err = h.withCounts(spec, outputs)
 	case h.Recommend != "" && h.Recommend != RecommendNeural:
-		return spec, setting.Errorf("recommend", " is %.40q; expected baskets, neural, counts or both",
-			h.Recommend)
+		return spec, setting.Errorf("recommend", " is %.40q; expected baskets, events, neural, counts "+
+			"or both", h.Recommend)
 	case h.Recency != 0:
 		return spec, setting.Errorf("recency", " requires recommend: counts or both")
 	}
@@ -154,8 +156,14 @@ func (h Head) withCounts(spec Spec, items int) (Spec, error) {
 	last := LayerSpec{Name: "counts", Kind: recommenders[h.Recommend], Units: items,
 		Dim: min(maxNeighbours, items), Recency: cmp.Or(h.Recency, catalogue.DefaultRecency),
 		Repeats: nn.Spec(spec).Repeats()}
-	if last.Kind == families.BasketsKind {
+	switch last.Kind {
+	case families.BasketsKind:
 		last.Dim, last.Recency = basket.Width(items), h.Recency
+	case families.EventsKind:
+		if h.Recency != 0 {
+			return spec, setting.Errorf("recency", " requires recommend: counts or both")
+		}
+		last.Dim = basket.EventWidth(items)
 	}
 	var layers []LayerSpec
 	if last.Kind == families.MixedKind {

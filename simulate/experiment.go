@@ -118,7 +118,7 @@ const maxRounds = 1_000_000
 // the packages that define them.
 func (x *Experiment) check() error {
 	switch e := &x.Evaluation; {
-	case x.Recommend == model.RecommendBaskets:
+	case x.Recommend == model.RecommendBaskets, x.Recommend == model.RecommendEvents:
 		return basket.ErrNeedsLog
 	case x.Rounds < 0 || x.Rounds > maxRounds:
 		return setting.Errorf("rounds", " is %d; expected 1 to %d", x.Rounds, maxRounds)

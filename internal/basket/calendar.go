@@ -1,6 +1,7 @@
 package basket
 
 import (
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -26,19 +27,16 @@ type calendar struct {
 	personal  bool            // whether the log had a single customer
 }
 
-func newCalendar(customers map[float64][]line, personal bool) calendar {
+// newCalendar takes the times of all rows, and of those that count as a sale.
+func newCalendar(rows, sales iter.Seq[float64], personal bool) calendar {
 	c := calendar{low: math.Inf(1), high: math.Inf(-1), ages: map[int]float64{}}
-	for _, lines := range customers {
-		for _, n := range lines {
-			if n.time < firstDate {
-				c.low, c.high = min(c.low, n.time), max(c.high, n.time)
-			}
+	for time := range rows {
+		if time < firstDate {
+			c.low, c.high = min(c.low, time), max(c.high, time)
 		}
 	}
-	for _, lines := range customers {
-		for b := range basketsIn(lines) {
-			c.ages[c.day(b.time())] = 0
-		}
+	for time := range sales {
+		c.ages[c.day(time)] = 0
 	}
 	days, gap := slices.Sorted(maps.Keys(c.ages)), maxGap
 	if personal {
@@ -68,6 +66,9 @@ func (c *calendar) covers(time float64) bool {
 
 // age returns the days between a basket of the log and the newest one.
 func (c *calendar) age(time float64) float64 { return c.ages[c.day(time)] }
+
+// weight returns how much a purchase at the given time adds to the node's popularity.
+func (c *calendar) weight(time float64) float64 { return decay(c.age(time), localHalfLife) }
 
 // decay returns the weight of a purchase of the given age. It is never 0.
 func decay(age, halfLife float64) float64 { return math.Exp2(-min(age/halfLife, 900)) }

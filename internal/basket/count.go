@@ -36,6 +36,9 @@ func triangle(n int) int { return n * (n + 1) / 2 }
 // Count returns the node's vector for a round. The previous round's model m says which items are
 // frequent, so the first round counts no pairs.
 func (l *Log) Count(m Model) []int32 {
+	if l.events != nil {
+		return l.countEvents(m)
+	}
 	vector := make([]int32, CountsLen(m.ids()))
 	held := l.holdout()
 	l.count(sparse.Dense(vector), m, l.itemSets(held), held)
@@ -64,11 +67,21 @@ func (l *Log) count(vector *sparse.Builder, m Model, sets [][]int32, held holdou
 
 func (l *Log) countPopularity(vector *sparse.Builder, ids int, held holdout) {
 	recent, newest := make([]float64, ids), 0.0
+	add := func(item int32, time float64) {
+		weight := decay(l.calendar.age(time), sharedHalfLife)
+		recent[item], newest = recent[item]+weight, max(newest, weight)
+	}
 	for customer, b := range l.baskets {
-		weight := decay(l.calendar.age(b.time()), sharedHalfLife)
 		for _, n := range b.lines[b.from:] {
 			if l.trainsOn(customer, n, held) {
-				recent[n.item], newest = recent[n.item]+weight, max(newest, weight)
+				add(n.item, n.time)
+			}
+		}
+	}
+	if l.events != nil {
+		for visitor, e := range l.events.withItems {
+			if l.countsEvent(visitor, e, held) {
+				add(e.item, e.time)
 			}
 		}
 	}
@@ -117,10 +130,7 @@ func (l *Log) mergedItemSet(held holdout) []int32 {
 
 // countPairs counts the pairs of frequent items, and returns the rare pairs for the sketch.
 func (m Model) countPairs(vector *sparse.Builder, sets [][]int32) []scoredPair {
-	rank := slices.Repeat([]int{-1}, m.ids())
-	for i, item := range m.frequent() {
-		rank[item] = i
-	}
+	rank := m.ranks()
 	var ranks []int
 	for _, items := range sets {
 		ranks = ranks[:0]
@@ -199,5 +209,5 @@ func (m Model) rarePairs(sets [][]int32, rank []int, capacity int) (pairs []scor
 	})
 	pairs = slices.CompactFunc(pairs, func(p, q scoredPair) bool { return p.pair == q.pair })
 	slices.SortFunc(pairs, strongerFirst)
-	return pairs[:min(len(pairs), int(float64(capacity)*min(own*inverse(all), 1)))]
+	return pairs[:min(len(pairs), m.shareOf(capacity, own))]
 }

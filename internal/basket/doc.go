@@ -12,6 +12,10 @@
 //	r.Tune()
 //	items, scores := r.Recommend(basket.Query{Customer: id, K: 10})
 //
+// An event log (see schemas.IsEventLog) uses the same types. Its order matters: the model counts
+// which items follow each other, and a recommendation predicts a visitor's next view or purchase.
+// The files events*.go hold what differs.
+//
 // Each log holds out its newest baskets from the counts. They choose the weights, and evaluate the
 // model on purchases that are later than all that the node trained on.
 package basket

@@ -36,6 +36,9 @@ func (o Outcome) Loss() float64 { return 1 - (o.Served+o.ServedNew)/2 }
 // Validate evaluates the model on the log's held-out baskets, oldest first. The weights for each
 // basket are chosen on the baskets of other customers.
 func (r *Recommender) Validate() (outcomes []Outcome) {
+	if r.events != nil {
+		return r.validateEvents()
+	}
 	baskets := r.heldOut()
 	compared := r.compare(baskets)
 	var choices [foldCount]choice
@@ -65,21 +68,24 @@ func (r *Recommender) TestRecent(limit int) []Outcome {
 // Validate never score those.
 func (r *Recommender) TestUnseen(limit int) []Outcome {
 	held := r.Log.holdout()
-	return r.test(selection{func(customer float64, b basket) bool {
-		if b.use == Test {
-			return b.time() >= held.time || math.IsInf(held.time, 1)
+	return r.test(selection{func(customer, time float64, use Use) bool {
+		if use == Test {
+			return time >= held.time || math.IsInf(held.time, 1)
 		}
-		return held.has(customer, b.time()) && r.Log.reserves(customer)
+		return held.has(customer, time) && r.Log.reserves(customer)
 	}, limit})
 }
 
-func (r *Recommender) testSince(time float64, limit int) []Outcome {
-	return r.test(selection{func(_ float64, b basket) bool {
-		return b.use == Test && b.time() >= time
+func (r *Recommender) testSince(since float64, limit int) []Outcome {
+	return r.test(selection{func(_, time float64, use Use) bool {
+		return use == Test && time >= since
 	}, limit})
 }
 
 func (r *Recommender) test(baskets selection) (outcomes []Outcome) {
+	if r.events != nil {
+		return r.testEvents(baskets)
+	}
 	r.replay(baskets, func(customer float64, t *target) {
 		outcomes = append(outcomes, r.measure(customer, t, r.choice))
 	})
@@ -107,17 +113,17 @@ func (r *Recommender) measure(customer float64, t *target, c choice) Outcome {
 	return o
 }
 
-// selection describes the baskets to evaluate.
+// selection describes the baskets or events to evaluate.
 type selection struct {
-	has   func(customer float64, b basket) bool
+	has   func(customer, time float64, use Use) bool
 	limit int
 }
 
 func (r *Recommender) heldOut() selection {
 	held := r.Log.holdout()
-	return selection{func(customer float64, b basket) bool {
-		return b.use != Test && held.has(customer, b.time()) && !r.Log.reserves(customer)
-	}, maxHeldOut}
+	return selection{func(customer, time float64, use Use) bool {
+		return use != Test && held.has(customer, time) && !r.Log.reserves(customer)
+	}, r.Log.maxHeldOut()}
 }
 
 // replay calls `each` for the selected baskets in time order. During a call, r.signals holds what
@@ -125,7 +131,7 @@ func (r *Recommender) heldOut() selection {
 func (r *Recommender) replay(baskets selection, each func(customer float64, t *target)) {
 	l, start, selected := r.Log, math.Inf(1), 0
 	for customer, b := range l.baskets {
-		if baskets.has(customer, b) {
+		if baskets.has(customer, b.time(), b.use) {
 			start, selected = min(start, b.time()), selected+1
 		}
 	}
@@ -147,7 +153,7 @@ func (r *Recommender) replay(baskets selection, each func(customer float64, t *t
 	r.signals.recent, r.signals.personal = recent, l.isPersonal()
 	t, counted, credit := &target{has: make([]bool, l.Items.Len())}, 0, 0
 	for _, e := range events {
-		if baskets.has(e.customer, e.basket) {
+		if baskets.has(e.customer, e.time(), e.use) {
 			credit += min(baskets.limit, selected)
 		}
 		if credit < selected {

@@ -25,14 +25,8 @@ func (l *Log) reserves(customer float64) bool {
 // holdout returns the baskets to hold out. The oldest never are. Baskets with the same time stay
 // together, unless that would more than double their number, as with monthly dates.
 func (l *Log) holdout() holdout {
-	var times []float64
-	for _, b := range l.baskets {
-		if b.use != Test {
-			times = append(times, b.time())
-		}
-	}
-	slices.Sort(times)
-	n, wanted := len(times), min(len(times)/heldOutShare, maxHeldOut)
+	times := l.sortedTimes()
+	n, wanted := len(times), min(len(times)/heldOutShare, l.maxHeldOut())
 	if l.isPersonal() && n > 1 {
 		wanted = 1
 	}
@@ -49,4 +43,30 @@ func (l *Log) holdout() holdout {
 		return holdout{time, float64(wanted-(n-end)) / float64(end-first)}
 	}
 	return holdout{time, 1}
+}
+
+func (l *Log) maxHeldOut() int {
+	if l.events != nil {
+		return maxHeldOutEvents
+	}
+	return maxHeldOut
+}
+
+// sortedTimes returns the times of the baskets or events that are not reserved for tests.
+func (l *Log) sortedTimes() (times []float64) {
+	for _, b := range l.baskets {
+		if b.use != Test {
+			times = append(times, b.time())
+		}
+	}
+	if l.events != nil {
+		times = make([]float64, 0, l.Len())
+		for _, e := range l.events.withItems {
+			if e.use != Test {
+				times = append(times, e.time)
+			}
+		}
+	}
+	slices.Sort(times)
+	return times
 }

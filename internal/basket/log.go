@@ -22,16 +22,27 @@ type Log struct {
 	// testSplit is true if the rows come from a table with a test split; see reserves.
 	testSplit bool
 	receipts  bool // the rows have no customers; see receipts.go
+	// events is nil unless this is an event log. It then takes the place of `customers`.
+	events *eventLog
 }
 
 // NewLog returns an empty log for the model with the given schema.
 func NewLog(model *schemas.Schema) *Log {
-	return &Log{Items: newItems(model.LabelColumn()), customers: timeline.New[line](),
+	l := &Log{Items: newItems(model.LabelColumn()), customers: timeline.New[line](),
 		receipts: schemas.HasReceipts(model)}
+	if schemas.IsEventLog(model) {
+		l.events = newEventLog()
+	}
+	return l
 }
 
 // Len returns the number of rows in the log.
-func (l *Log) Len() int { return l.customers.Len() }
+func (l *Log) Len() int {
+	if l.events != nil {
+		return l.events.rows
+	}
+	return l.customers.Len()
+}
 
 // isPersonal reports whether the log is one person's, as on a device. Such a log says nothing about
 // popularity, and has too few baskets to hold out a share of them.
@@ -40,7 +51,9 @@ func (l *Log) isPersonal() bool { return len(l.customers.Events) == 1 && !l.rece
 // Add adds a row of the schema s, which must describe a purchase log (see schemas.PurchaseHistory).
 // Items are matched by name, so s may list other items than the model's schema.
 func (l *Log) Add(s *schemas.Schema, row schemas.Row, use Use) {
-	if customer, n, ok := l.edit(s, row); ok {
+	if l.events != nil {
+		l.addEvents(s, row, use)
+	} else if customer, n, ok := l.edit(s, row); ok {
 		n.use = use
 		l.customers.Add(customer, n)
 	}
@@ -48,6 +61,10 @@ func (l *Log) Add(s *schemas.Schema, row schemas.Row, use Use) {
 
 // Remove undoes an earlier Add of the row.
 func (l *Log) Remove(s *schemas.Schema, row schemas.Row) {
+	if l.events != nil {
+		l.removeEvents(s, row)
+		return
+	}
 	customer, n, ok := l.edit(s, row)
 	if !ok {
 		return
@@ -78,6 +95,9 @@ func (l *Log) edit(s *schemas.Schema, row schemas.Row) (customer float64, n line
 // pass over all customers.
 func (l *Log) settle() {
 	l.recent.grow(l.Items.Len())
+	if l.events != nil {
+		l.settleEvents()
+	}
 	if len(l.customers.Changed) == 0 {
 		return
 	}
@@ -89,7 +109,7 @@ func (l *Log) settle() {
 		}
 	}
 	if !sameDays {
-		l.calendar, l.recent = newCalendar(l.customers.Events, l.isPersonal()), popularity{}
+		l.calendar, l.recent = newCalendar(l.lineTimes, l.basketTimes, l.isPersonal()), popularity{}
 		stale = maps.Keys(l.customers.Events)
 		l.recent.grow(l.Items.Len())
 	}
@@ -97,6 +117,26 @@ func (l *Log) settle() {
 		l.countRecent(customer, 1)
 	}
 	l.customers.Settled()
+}
+
+func (l *Log) lineTimes(yield func(float64) bool) {
+	for _, lines := range l.customers.Events {
+		for _, n := range lines {
+			if !yield(n.time) {
+				return
+			}
+		}
+	}
+}
+
+func (l *Log) basketTimes(yield func(float64) bool) {
+	for _, lines := range l.customers.Events {
+		for b := range basketsIn(lines) {
+			if !yield(b.time()) {
+				return
+			}
+		}
+	}
 }
 
 func (l *Log) countRecent(customer float64, sign int32) {

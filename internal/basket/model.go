@@ -27,6 +27,9 @@ type Model struct {
 	weights, neighbours []float32
 	popularity          []float32 // each item's share of recent purchases
 	customers           []float32 // each item's number of customers
+	// nearby is nil unless the model is for an event log. There, `weights` holds the shares of the
+	// items that directly follow an item, and `nearby` those of the same neighbours near it.
+	nearby []float32
 }
 
 // Width returns how many neighbours to keep per item, so that a model stays below 17 MiB. Here and
@@ -40,7 +43,7 @@ func Size(ids, width int) int { return ids * (2*width + 2) }
 func View(params []float32, ids int) Model {
 	width := len(params)/ids/2 - 1
 	n := ids * width
-	return Model{width, params[:n], params[n : 2*n], params[2*n:][:ids], params[2*n+ids:]}
+	return Model{width, params[:n], params[n : 2*n], params[2*n:][:ids], params[2*n+ids:], nil}
 }
 
 func (m Model) ids() int { return len(m.popularity) }
@@ -61,7 +64,7 @@ func (m Model) allCustomers() (sum float64) {
 	return sum
 }
 
-// frequent returns the items that EASE is solved for, most frequent first.
+// frequent returns the items for which all pairs are counted, most frequent first.
 func (m Model) frequent() (items []int32) {
 	for item, n := range m.customers {
 		if n > 0 {
@@ -71,7 +74,24 @@ func (m Model) frequent() (items []int32) {
 	slices.SortStableFunc(items, func(a, b int32) int {
 		return cmp.Compare(m.customers[b], m.customers[a])
 	})
+	if m.nearby != nil {
+		return items[:min(len(items), maxFrequentEvents)]
+	}
 	return items[:min(len(items), maxFrequent)]
+}
+
+// ranks returns each item's position in m.frequent, or -1.
+func (m Model) ranks() []int {
+	rank := slices.Repeat([]int{-1}, m.ids())
+	for i, item := range m.frequent() {
+		rank[item] = i
+	}
+	return rank
+}
+
+// shareOf returns a node's part of a sketch's capacity. `own` is its part of m.allCustomers.
+func (m Model) shareOf(capacity int, own float64) int {
+	return int(float64(capacity) * min(own*inverse(m.allCustomers()), 1))
 }
 
 // vote adds an item's neighbours to the scores, multiplied by the given weight.

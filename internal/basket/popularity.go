@@ -19,10 +19,15 @@ func (p *popularity) grow(items int) {
 
 // add adds a basket if sign is 1, and removes it if sign is -1.
 func (p *popularity) add(b basket, c *calendar, sign int32) {
-	weight := float64(sign) * decay(c.age(b.time()), localHalfLife)
+	weight := c.weight(b.time())
 	for item := range b.items {
-		p.baskets[item] += sign
-		p.weights[item] = max(p.weights[item]+weight, 0)
-		p.total += weight
+		p.addItem(item, weight, sign)
 	}
+}
+
+func (p *popularity) addItem(item int32, weight float64, sign int32) {
+	weight *= float64(sign)
+	p.baskets[item] += sign
+	p.weights[item] = max(p.weights[item]+weight, 0)
+	p.total += weight
 }

@@ -21,6 +21,9 @@ type Recommender struct {
 
 	choice
 	signals signals
+	// For an event log, `events` extends `signals`, and `fitted` replaces `choice`.
+	events *eventSignals
+	fitted eventChoice
 }
 
 // NewRecommender returns a Recommender with default weights. The model and the log must be for the
@@ -30,8 +33,13 @@ func NewRecommender(m Model, l *Log, o Options) *Recommender {
 	if l.receipts { // the known items of a receipt are never the ones to predict
 		weights, o.Repeats = itemWeights(), false
 	}
-	return &Recommender{Options: o, Log: l, choice: choice{weights: weights},
+	r := &Recommender{Options: o, Log: l, choice: choice{weights: weights},
 		signals: signals{model: m, items: l.Items, customerScale: inverse(m.allCustomers())}}
+	if l.events != nil {
+		r.events = &eventSignals{signals: &r.signals, log: l.events}
+		r.fitted = chooseForEvents(nil, -1, false, true)
+	}
+	return r
 }
 
 // Weights returns the weights with which the next basket is predicted.
@@ -68,22 +76,13 @@ func (l *Log) Knows(customer float64) bool { return l.receipts || len(l.history(
 // Recommend returns up to q.K items, best first, and their shares of the scores of all eligible
 // items.
 func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
-	r.Log.settle()
-	s, w, local := &r.signals, r.weights, r.Local && !q.SharedOnly
-	s.recent, s.personal = &r.Log.recent, r.Log.isPersonal()
-	s.setHistory(r.Log.history(q.Customer), &r.Log.calendar)
-	if len(q.With) > 0 {
-		w = itemWeights()
-		s.forItems(q.With)
+	s, local := &r.signals, r.Local && !q.SharedOnly
+	if r.events != nil {
+		r.events.score(r.prepareEvents(q, local), local)
 	} else {
-		s.forNextBasket(local)
+		r.scoreBasket(q, local)
 	}
-	s.mix(w.allowing(local), local)
-	if q.OnlyNew || !r.Repeats {
-		s.exclude(s.owned)
-	}
-	s.exclude(q.With)
-	s.exclude(q.Exclude)
+	r.applyExclusions(q)
 	if q.Candidates != nil {
 		s.keepOnly(q.Candidates)
 	}
@@ -94,6 +93,36 @@ func (r *Recommender) Recommend(q Query) (items []int32, shares []float64) {
 		shares[i] = float64(s.scores[item]) * inverse(total)
 	}
 	return items, shares
+}
+
+func (r *Recommender) scoreBasket(q Query, local bool) {
+	r.Log.settle()
+	s, w := &r.signals, r.weights
+	s.recent, s.personal = &r.Log.recent, r.Log.isPersonal()
+	s.setHistory(r.Log.history(q.Customer), &r.Log.calendar)
+	if len(q.With) > 0 {
+		w = itemWeights()
+		s.forItems(q.With)
+	} else {
+		s.forNextBasket(local)
+	}
+	s.mix(w.allowing(local), local)
+	s.exclude(q.With)
+}
+
+// prepareEvents sets the signals for a request to an event log, and returns their weights.
+func (r *Recommender) prepareEvents(q Query, local bool) *eventWeights {
+	r.Log.settle()
+	r.signals.recent = &r.Log.recent
+	r.events.set(r.Log.events.situationOf(q), local)
+	return r.fitted.weights[[2]bool{q.Purchase, local}]
+}
+
+func (r *Recommender) applyExclusions(q Query) {
+	if q.OnlyNew || !r.Repeats {
+		r.signals.exclude(r.signals.owned)
+	}
+	r.signals.exclude(q.Exclude)
 }
 
 func (s *signals) keepOnly(items []int32) {

@@ -27,11 +27,13 @@ const (
 )
 
 // sketchLen returns the length of the sketch for a model. It is 0 if all items can be frequent.
-func sketchLen(ids int) int {
-	if ids <= maxFrequent {
+func sketchLen(ids int) int { return sketchLenFor(ids - maxFrequent) }
+
+func sketchLenFor(rareItems int) int {
+	if rareItems <= 0 {
 		return 0
 	}
-	return cellLen * cellsPerPair * min(256+32*(ids-maxFrequent), 1<<18)
+	return cellLen * cellsPerPair * min(256+32*rareItems, 1<<18)
 }
 
 // sketchIn returns the sketch at the end of a node's vector.

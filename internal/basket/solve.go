@@ -14,7 +14,11 @@ const Rounds = 2
 // Advance computes the next model from the sum of the nodes' vectors for m. It accepts any sum.
 func (m Model) Advance(sum []int64) {
 	customers, recent, frequent, rare := sections(sum, m.ids())
-	m.setNeighbours(frequent, rare)
+	if m.nearby != nil {
+		m.setEventTables(sum)
+	} else {
+		m.setNeighbours(frequent, rare)
+	}
 	m.setItems(customers, recent)
 }
 
@@ -158,9 +162,13 @@ func (c pairCounts) precision(rate float64) symmetric {
 // for the same schema.
 func Fit(logs ...*Log) Model {
 	ids := int(logs[0].Items.released)
-	m := View(make([]float32, Size(ids, Width(ids))), ids)
+	width, counts, view, more := Width(ids), CountsLen(ids), View, 0
+	if logs[0].events != nil {
+		width, counts, view, more = EventWidth(ids), EventCountsLen(ids), ViewEvents, ids*EventWidth(ids)
+	}
+	m, sum := view(make([]float32, Size(ids, width)+more), ids), make([]int64, counts)
 	for range Rounds {
-		sum := make([]int64, CountsLen(ids))
+		clear(sum)
 		for _, l := range logs {
 			for i, count := range l.Count(m) {
 				sum[i] += int64(count)

@@ -82,8 +82,14 @@ func popularBaseline(shared bool) Weights {
 	return Weights{Local: 1, Shared: 1e-6}
 }
 
-// Tune chooses the weights on the log's held-out baskets.
-func (r *Recommender) Tune() { r.choice = r.compare(r.heldOut()).best(-1) }
+// Tune chooses the weights on the log's held-out baskets or events.
+func (r *Recommender) Tune() {
+	if r.events != nil {
+		r.fitted = chooseForEvents(r.examples(r.heldOut()), -1, slices.Compact([]bool{false, r.Local})...)
+	} else {
+		r.choice = r.compare(r.heldOut()).best(-1)
+	}
+}
 
 // foldCount is the number of groups of customers in cross-validation.
 const foldCount = 5

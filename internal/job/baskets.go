@@ -1,6 +1,7 @@
 package job
 
 import (
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
@@ -10,10 +11,13 @@ import (
 // completeBaskets chooses the basket recommender where it is the default, and fills in its
 // settings.
 func (d *Description) completeBaskets(b Basis) {
-	if d.defaultsToBaskets(b) {
+	switch {
+	case schemas.IsEventLog(b.Schema) && (d.Recommend == "" || d.Recommend == model.RecommendBaskets):
+		d.Recommend = model.RecommendEvents
+	case d.defaultsToBaskets(b):
 		d.Recommend = model.RecommendBaskets
 	}
-	if d.Recommend != model.RecommendBaskets {
+	if !readsLog(d.Recommend) {
 		return
 	}
 	d.Repeats = d.Repeats || !b.hasKey("repeats")
@@ -23,6 +27,11 @@ func (d *Description) completeBaskets(b Basis) {
 	if d.Rounds == 1 { // the first round only finds the items whose pairs the second one counts
 		d.Rounds = d.FamilyPart().Rounds
 	}
+}
+
+// readsLog reports whether a recommender trains on a node's log instead of examples.
+func readsLog(recommend string) bool {
+	return recommend == model.RecommendBaskets || recommend == model.RecommendEvents
 }
 
 // defaultsToBaskets reports whether the schema or the starting release calls for the basket

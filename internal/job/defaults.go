@@ -67,7 +67,7 @@ func isImage(c schemas.Column) bool { return c.Kind == schemas.Image }
 // optimiser that the coordinator applies to the aggregated gradient instead.
 func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 	switch {
-	case s.Recommend == model.RecommendBaskets: // it is solved without an optimiser
+	case readsLog(s.Recommend): // it is solved without an optimiser
 	case mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
 		s.Local = s.Local.WithDefaultsFor(s.Architecture, s.Strategy.Name)
 	// Change nothing if the architecture is not known yet, or if the job sets its own strategy or

@@ -73,6 +73,9 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	if err != nil {
 		return j, err
 	}
+	if err := checkEventLog(j.Schema, settings); err != nil {
+		return j, fmt.Errorf("job %s: %w", spec.Name, err)
+	}
 	if j.Schema, err = viewOf(spec, *settings, j.Schema); err != nil {
 		return j, err
 	}
@@ -114,6 +117,23 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 			capability.Compression),
 		capability.Setting("validation", len(spec.Validation) > 0, capability.Native),
 		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
+}
+
+// checkEventLog rejects the protections that assume that one customer or one device is one person.
+// A guest's sessions cannot be linked.
+func checkEventLog(s *schemas.Schema, settings *fedavg.Settings) error {
+	const instead = "; use privacy: {updates: masked} on nodes, or draft a purchase log with " +
+		"--session none --event none --search none"
+	switch {
+	case !schemas.IsEventLog(s):
+	case settings.Privacy.Protects():
+		return setting.Errorf("privacy", " sets differential privacy, which does not support an event "+
+			"log"+instead)
+	case settings.Population != "":
+		return setting.Errorf("population", " is %.40s, which does not support an event log"+instead,
+			settings.Population)
+	}
+	return nil
 }
 
 // checkBaskets rejects the settings that evaluate a basket recommender without a node's purchases,

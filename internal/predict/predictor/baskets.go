@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -33,6 +34,10 @@ func IsBaskets(m *model.Model) bool { return family.Part(m.Network.Family()).Bas
 // NewRecommender combines a basket recommender's release with a node's purchases. See
 // basket.Options for `local`.
 func NewRecommender(m *model.Model, purchases *basket.Log, local bool) *basket.Recommender {
-	return basket.NewRecommender(basket.View(m.Params, m.Network.Outputs()), purchases,
+	view := basket.View
+	if schemas.IsEventLog(m.Schema) {
+		view = basket.ViewEvents
+	}
+	return basket.NewRecommender(view(m.Params, m.Network.Outputs()), purchases,
 		basket.Options{Local: local, Repeats: m.Network.Repeats()})
 }

@@ -155,6 +155,13 @@ func (c *counts) Tally(round, period uint64) family.Tally {
 }
 
 func (c *counts) checkTables(s *schemas.Schema) error {
+	if schemas.IsEventLog(s) {
+		return errors.New("a schema with a session, event or search column needs recommend: events")
+	}
+	return c.checkInputs(s)
+}
+
+func (c *counts) checkInputs(s *schemas.Schema) error {
 	columns := s.FeatureColumns()
 	for _, col := range columns {
 		if col.Of != s.Label || col.Name != columns[0].Name {

@@ -31,16 +31,22 @@ var basketsPart = capability.Part{Role: capability.Family, Key: "recommend",
 type basketCounts struct{ table *counts }
 
 func compileBaskets(s nn.Spec) (*Compiled, error) {
+	c, err := compileWithCustomers(s)
+	if err == nil {
+		c.Family = basketCounts{c.Family.(*counts)}
+	}
+	return c, err
+}
+
+// compileWithCustomers compiles the parameters of basket.View, followed by any further tensors.
+func compileWithCustomers(s nn.Spec, more ...flat.Tensor) (*Compiled, error) {
 	last := len(s.Layers) - 1
 	if items := s.Layers[last].Units - 1; items > basket.MaxItems {
 		return nil, s.LayerError(last, fmt.Errorf("the item ids go up to %d, but the maximum is %d; "+
 			"list the items under categories", items, basket.MaxItems))
 	}
-	c, err := compileCounts(s, flat.Tensor{Name: "customers", Shape: []int{s.Layers[last].Units}})
-	if err == nil {
-		c.Family = basketCounts{c.Family.(*counts)}
-	}
-	return c, err
+	customers := flat.Tensor{Name: "customers", Shape: []int{s.Layers[last].Units}}
+	return compileCounts(s, append([]flat.Tensor{customers}, more...)...)
 }
 
 func (b basketCounts) Init(params []float32, _ uint64)      { clear(params) }
@@ -54,37 +60,52 @@ func (b basketCounts) checkTables(s *schemas.Schema) (err error) {
 }
 
 func (b basketCounts) checkParams(params []float32) error {
-	if !basket.View(params, b.table.items).Valid() {
+	return checkNeighbours(basket.View(params, b.table.items))
+}
+
+func checkNeighbours(m basket.Model) error {
+	if !m.Valid() {
 		return errors.New("a neighbour is not an item of the model")
 	}
 	return nil
 }
 
-func (b basketCounts) Tally(_, _ uint64) family.Tally { return basketTally{b.table.items} }
+func (b basketCounts) Tally(_, _ uint64) family.Tally {
+	return basketTally{logTally{b.table.items, basket.CountsLen(b.table.items), basket.View}}
+}
 
-type basketTally struct{ ids int }
+// logTally counts a node's purchase log or event log.
+type logTally struct {
+	ids, length int
+	view        func(params []float32, ids int) basket.Model
+}
 
-func (t basketTally) Len() int { return basket.CountsLen(t.ids) }
+func (t logTally) Len() int { return t.length }
 
-func (t basketTally) Bounds(int64) []family.Span {
+func (t logTally) Bounds(int64) []family.Span {
 	return []family.Span{{Len: t.Len(), Stride: 1, Max: basket.MaxCount}}
 }
 
-func (basketTally) Examples([]int32) int64 { return 0 }
+func (logTally) Examples([]int32) int64 { return 0 }
 
-func (basketTally) Contribute(_, _, _ []float32, _ *family.Cache) ([]int32, error) {
+func (logTally) Contribute(_, _, _ []float32, _ *family.Cache) ([]int32, error) {
 	return nil, basket.ErrNeedsLog
 }
 
-func (t basketTally) ContributeFrom(
+func (t logTally) ContributeFrom(
 	params []float32, from family.Source, _ *family.Cache,
 ) ([]int32, error) {
 	source, ok := from.(basket.Source)
 	if !ok {
 		return nil, basket.ErrNeedsLog
 	}
-	return source.Log.Count(basket.View(params, t.ids)), nil
+	return source.Log.Count(t.view(params, t.ids)), nil
 }
+
+func (t logTally) Advance(params []float32, sum []int64) { t.view(params, t.ids).Advance(sum) }
+
+// basketTally also counts on devices.
+type basketTally struct{ logTally }
 
 func (t basketTally) CountInto(
 	vector *sparse.Builder, params, _, _ []float32, from family.Source,
@@ -104,10 +125,6 @@ func (t basketTally) CountInto(
 func (t basketTally) DeviceBound(int) *family.DeviceBound {
 	return &family.DeviceBound{Values: basket.MaxDeviceValues,
 		Check: func(indexes, values []int32) error { return basket.CheckBounded(t.ids, indexes, values) }}
-}
-
-func (t basketTally) Advance(params []float32, sum []int64) {
-	basket.View(params, t.ids).Advance(sum)
 }
 
 func (b basketCounts) Predictor(params []float32) family.Predictor {

@@ -42,6 +42,7 @@ var familyDefs = []familyDef{
 	{CountsKind, "units dim recency", countsPart, compileSequenceCounts},
 	{MixedKind, "units dim recency", mixedPart, compileSequenceCounts},
 	{BasketsKind, "units dim", basketsPart, compileBaskets},
+	{EventsKind, "units dim recency", eventsPart, compileEvents},
 	{TreesKind, "units trees depth bins rate leaf_rows level tails rows columns", treesPart,
 		compileTrees},
 	{ForestKind, "units trees rows dim groups activation", forestPart, compileForest},

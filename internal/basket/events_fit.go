@@ -1,0 +1,158 @@
+package basket
+
+import "math"
+
+// An event recommender predicts item i with the probability w·s(i) / Σⱼ w·s(j), where s holds the
+// signals. The weights w maximise the likelihood of held-out events.
+
+// eventWeights holds one number for each signal.
+type eventWeights [signalCount]float32
+
+func (w *eventWeights) dot(s *eventWeights) (sum float32) {
+	for g := range w {
+		sum += w[g] * s[g]
+	}
+	return sum
+}
+
+// priorWeights returns the weights of a node that has no held-out events. A visitor usually views
+// something new next, but buys something that they have seen.
+func priorWeights(purchase, local bool) (w eventWeights) {
+	for g := range signal(signalCount) {
+		switch {
+		case g.isLocal() && !local:
+		case g >= 2*seen && purchase:
+			w[g] = 1
+		case g >= 2*seen:
+			w[g] = .1
+		case g%seen == sharedPopular || g%seen == localPopular:
+			w[g] = .05
+		case g%seen == termChoice || g%seen == wordChoice:
+			w[g] = 3
+		default:
+			w[g] = .3
+		}
+	}
+	return w
+}
+
+// example holds each signal's score for the item that a visitor chose, and for all that were offered.
+type example struct {
+	chosen, all eventWeights
+	fold        int
+	purchase    bool
+}
+
+// example returns the example for the signals that are set.
+func (s *eventSignals) example(chosen int32, visitor float64) example {
+	e := example{fold: foldOf(visitor), purchase: s.purchase}
+	hidden, recent := s.hidden(), inverse(s.recent.total)
+	add := func(item int32, g signal, score float32) {
+		if item == chosen {
+			e.chosen[g] += score
+		}
+		if item != hidden {
+			e.all[g] += score
+		}
+	}
+	for _, v := range s.votes {
+		add(v.item, v.signal, v.score)
+	}
+	e.all[sharedPopular], e.all[localPopular] = 1, 1
+	for _, item := range s.owned {
+		shared, own := s.model.share(item), float32(recent*s.recent.weights[item])
+		e.all[sharedPopular], e.all[localPopular] = e.all[sharedPopular]-shared, e.all[localPopular]-own
+		add(item, seen+sharedPopular, shared)
+		add(item, seen+localPopular, own)
+	}
+	if s.bought[chosen] == 0 {
+		e.chosen[sharedPopular] = s.model.share(chosen)
+		e.chosen[localPopular] = float32(recent * s.recent.weights[chosen])
+	}
+	return e
+}
+
+// hidden returns the item that a prediction does not offer, or 0.
+func (s *eventSignals) hidden() int32 {
+	if s.purchase {
+		return 0
+	}
+	return s.current()
+}
+
+// fitWeights returns the most probable weights for one task, given the examples of all folds except
+// one. It uses the minorise-maximise update of Hunter, "MM algorithms for generalized Bradley-Terry
+// models" (2004), with a gamma prior.
+func fitWeights(examples []example, except int, purchase, local bool) eventWeights {
+	const (
+		iterations = 60
+		priorCount = .5 // the prior counts as this many events for each signal
+	)
+	prior := priorWeights(purchase, local)
+	w := prior
+	for range iterations {
+		var chosen, all eventWeights
+		for i := range examples {
+			e := &examples[i]
+			if e.purchase != purchase || e.fold == except {
+				continue
+			}
+			score, total := w.dot(&e.chosen), w.dot(&e.all)
+			if !(score > 1e-20 && total > 1e-20) { // no signal has the item
+				continue
+			}
+			for g := range w {
+				chosen[g] += e.chosen[g] / score
+				all[g] += max(e.all[g], 0) / total
+			}
+		}
+		for g := range w {
+			if prior[g] > 0 {
+				w[g] = (w[g]*chosen[g] + priorCount) / (all[g] + priorCount/prior[g])
+			}
+		}
+	}
+	return w
+}
+
+// eventChoice holds what is fitted on held-out events.
+type eventChoice struct {
+	// The weights are indexed by whether the purchase is predicted, and then by Options.Local.
+	weights        map[[2]bool]*eventWeights
+	sharedBaseline bool // as in choice
+}
+
+// chooseForEvents fits the weights for the given settings of Options.Local.
+func chooseForEvents(examples []example, except int, locals ...bool) eventChoice {
+	c := eventChoice{weights: map[[2]bool]*eventWeights{}}
+	for _, purchase := range []bool{false, true} {
+		for _, local := range locals {
+			c.weights[[2]bool{purchase, local}] = new(fitWeights(examples, except, purchase, local))
+		}
+	}
+	lead := 0.0
+	for i := range examples {
+		if s := &examples[i].chosen; examples[i].fold != except {
+			lead += math.Sqrt(float64(s[sharedPopular])) - math.Sqrt(float64(s[localPopular]))
+		}
+	}
+	c.sharedBaseline = lead > 0
+	return c
+}
+
+// score computes the scores of all items. It excludes the hidden item, and those that
+// signals.mix excludes.
+func (s *eventSignals) score(w *eventWeights, local bool) {
+	s.mix(Weights{Local: w[localPopular], Shared: w[sharedPopular]}, local)
+	recent := inverse(s.recent.total)
+	for _, item := range s.owned {
+		if s.scores[item] != excluded {
+			s.scores[item] = w[seen+sharedPopular]*s.model.share(item) +
+				w[seen+localPopular]*float32(recent*s.recent.weights[item])
+		}
+	}
+	for _, v := range s.votes {
+		s.scores[v.item] += w[v.signal] * v.score
+	}
+	s.scores[s.hidden()] = excluded
+}

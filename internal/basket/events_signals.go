@@ -1,0 +1,294 @@
+package basket
+
+import (
+	"math"
+	"slices"
+	"sort"
+
+	"choir.example/internal/data/timeline"
+)
+
+// signal identifies one way of scoring items for a visitor. Each sums to at most 1 over all items.
+type signal uint8
+
+const (
+	// The release's tables, for the last item and for earlier ones.
+	afterLast signal = iota
+	afterEarlier
+	nearLast
+	nearEarlier
+	sharedPopular
+	// These reveal the node's other visits, and need Options.Local.
+	ownAfterLast
+	ownNearLast
+	ownNearEarlier
+	localPopular
+	termChoice    // what visitors chose after the term that this one has just searched for
+	wordChoice    // the same for each of its words
+	earlierSearch // both, if the visitor has chosen an item since
+
+	// seen is added to the signals above for an item that the visit already has.
+	seen
+)
+
+// These signals score the visitor's own items.
+const (
+	lastItem      = 2*seen + iota // only offered for the purchase, or after a search
+	previousItem                  // the item before the last one
+	revisited                     // the items with several events
+	returning                     // all items, by how often the visitor has returned to one
+	earlierVisits                 // the items of the customer's other visits
+	byKind                        // the items by their latest kind of event other than a view
+
+	signalCount = int(byKind) + maxKinds
+)
+
+func (g signal) isLocal() bool { return g < 2*seen && g%seen > sharedPopular }
+
+const (
+	maxEarlierItems = 10 // the items before the last one whose pairs are read
+	// The number of other visits that are read for the last item or a word, and for an earlier item.
+	maxVisitsOfLast, maxVisitsOfEarlier = 200, 40
+	maxChoices                          = 3 // the items after a search that count as its result
+)
+
+// vote is one signal's score for an item. An item may get several.
+type vote struct {
+	item   int32
+	signal signal
+	score  float32
+}
+
+// eventSignals extends the signals of baskets. There, the items of the visit are the owned ones, and
+// `bought` says how recently each was seen.
+type eventSignals struct {
+	*signals
+	log *eventLog
+	situation
+	votes []vote // of all signals but popularity
+
+	readBy []uint32 // by visit: the last pass that read it
+	pass   uint32
+}
+
+// set computes the signals of a situation.
+func (s *eventSignals) set(t situation, local bool) {
+	s.setHistory(nil, nil)
+	s.situation, s.votes = t, s.votes[:0]
+	s.voteOwnItems()
+	total := float32(0)
+	earlier := s.owned[min(1, len(s.owned)):min(1+maxEarlierItems, len(s.owned))]
+	for _, item := range earlier {
+		total += s.own[item]
+	}
+	for i, item := range s.owned[:min(1+len(earlier), len(s.owned))] {
+		if i == 0 {
+			s.voteTables(item, afterLast, nearLast, 1)
+		} else {
+			s.voteTables(item, afterEarlier, nearEarlier, s.own[item]/total)
+		}
+		if local && i == 0 {
+			s.voteOwnPairs(item, ownNearLast, maxVisitsOfLast, 1)
+		} else if local {
+			s.voteOwnPairs(item, ownNearEarlier, maxVisitsOfEarlier, s.own[item]/total)
+		}
+	}
+	if local {
+		s.voteSearch()
+	}
+	for i := range s.votes {
+		if v := &s.votes[i]; v.signal < seen && s.bought[v.item] > 0 {
+			v.signal += seen
+		}
+	}
+	s.voteEarlierVisits()
+}
+
+func (s *eventSignals) add(item int32, g signal, score float32) {
+	s.votes = append(s.votes, vote{item, g, score})
+}
+
+// voteOwnItems also sets s.owned, newest first, and s.own to the reciprocal of each item's age.
+func (s *eventSignals) voteOwnItems() {
+	view, kinds, steps := s.log.viewKind(), map[int32]uint8{}, map[int32]float32{}
+	var events, returns, total float32
+	previous := int32(0)
+	for _, e := range slices.Backward(s.past) {
+		if e.isSearch() {
+			continue
+		}
+		events++
+		total += 1 / events
+		if s.bought[e.item] == 0 {
+			s.owned, kinds[e.item] = append(s.owned, e.item), e.kind
+			s.bought[e.item], s.own[e.item] = 1/(events*events), 1/events
+		} else if e.item != previous {
+			returns++
+		}
+		if kinds[e.item] == view { // looking at an item does not take it out of the cart
+			kinds[e.item] = e.kind
+		}
+		steps[e.item], previous = steps[e.item]+1/events, e.item
+	}
+	for i, item := range s.owned {
+		share := steps[item] / total
+		s.add(item, byKind+signal(kinds[item]), share)
+		s.add(item, revisited, share-s.own[item]/total)
+		s.add(item, returning, share*returns/(events+1))
+		if i < 2 {
+			s.add(item, lastItem+signal(i), 1)
+		}
+	}
+}
+
+func (s *eventSignals) voteEarlierVisits() {
+	from, age := len(s.votes), float32(0)
+	for _, id := range s.log.newestFirst(s.log.customers[s.customer], s.time) {
+		for _, e := range slices.Backward(s.log.visits[id].before(s.time)) {
+			if id == s.visit || age == maxPast {
+				break
+			}
+			if !e.isSearch() {
+				age++
+				s.add(e.item, earlierVisits, 1/age)
+			}
+		}
+	}
+	s.scale(from, earlierVisits, 1, 0)
+}
+
+func (s *eventSignals) voteTables(item int32, after, near signal, weight float32) {
+	m := s.model
+	if int(item) >= m.ids() {
+		return
+	}
+	for at := int(item) * m.width; at < (int(item)+1)*m.width && m.neighbours[at] != 0; at++ {
+		s.add(int32(m.neighbours[at]), after, weight*m.weights[at])
+		s.add(int32(m.neighbours[at]), near, weight*m.nearby[at])
+	}
+}
+
+// voteOwnPairs votes for the items near the given one in the node's newest other visits.
+func (s *eventSignals) voteOwnPairs(item int32, near signal, visits int, weight float32) {
+	from := len(s.votes)
+	has := func(e event) bool { return e.item == item }
+	s.eachMention(s.log.byItem, float64(item), visits, has, func(events []event, at int) {
+		for _, step := range [...]int{-1, 1} {
+			d, previous := float32(0), item
+			// The bound on events stops the search in a long run of one item.
+			for i := at + step; i >= max(at-maxPast, 0) && i < min(at+maxPast, len(events)) &&
+				d < nearbySteps; i += step {
+				other := events[i].item
+				if other < 0 || other == previous {
+					continue
+				}
+				if d, previous = d+1, other; other == item {
+					continue
+				}
+				s.add(other, near, 1)
+				if near == ownNearLast && step > 0 {
+					s.add(other, ownAfterLast, 1/(d*d))
+				}
+			}
+		}
+	})
+	s.scale(from, near, weight, pairShrinkage)
+	s.scale(from, ownAfterLast, weight, 1)
+}
+
+// voteSearch votes for what other visitors chose after the words of the visitor's last search.
+func (s *eventSignals) voteSearch() {
+	keys, term, word := searchKeys(s.words), termChoice, wordChoice
+	if len(s.words) == 0 {
+		at := len(s.past) - 1
+		for at >= 0 && !s.past[at].isSearch() {
+			at--
+		}
+		if at < 0 {
+			return
+		}
+		if keys = s.log.terms.keys(-s.past[at].item); at < len(s.past)-1 {
+			term, word = earlierSearch, earlierSearch
+		}
+	}
+	s.voteChoices(keys[0], term, .5)
+	// A rare word says more than a common one.
+	weights, total := make([]float32, len(keys)-1), float32(0)
+	for i, key := range keys[1:] {
+		if n := len(s.mentionsBefore(s.log.byWord, key)); n > 0 {
+			weights[i] = float32(1 / math.Sqrt(float64(n+pairShrinkage)))
+			total += weights[i]
+		}
+	}
+	for i, weight := range weights {
+		if weight > 0 {
+			s.voteChoices(keys[1+i], word, .5*weight/total)
+		}
+	}
+}
+
+func (s *eventSignals) voteChoices(key float64, g signal, weight float32) {
+	from := len(s.votes)
+	has := func(e event) bool { return e.isSearch() && s.log.terms.has(-e.item, key) }
+	s.eachMention(s.log.byWord, key, maxVisitsOfLast, has, func(events []event, at int) {
+		for rank, e := range events[at+1 : min(at+1+maxChoices, len(events))] {
+			if e.isSearch() {
+				return
+			}
+			s.add(e.item, g, 1/float32(rank+1))
+		}
+	})
+	s.scale(from, g, weight, 1)
+}
+
+func (s *eventSignals) mentionsBefore(index *timeline.Index[mention], key float64) []mention {
+	all, end := index.Events[key], secondOf(s.time)
+	if s.time == endOfTime {
+		return all
+	}
+	return all[:sort.Search(len(all), func(i int) bool { return all[i].second >= end })]
+}
+
+// eachMention calls `each` for up to `limit` other visits that mention a key, newest first. It
+// passes the visit's events, and the position of the last one that `has` the key.
+func (s *eventSignals) eachMention(
+	index *timeline.Index[mention], key float64, limit int, has func(event) bool,
+	each func(events []event, at int),
+) {
+	s.readBy = append(s.readBy, make([]uint32, len(s.log.visits)-len(s.readBy))...)
+	s.pass++
+	mentions := s.mentionsBefore(index, key)
+	// One visit may have most of the mentions, so their number is bounded too.
+	for _, m := range slices.Backward(mentions[max(len(mentions)-8*limit, 0):]) {
+		if m.visit == s.visit || s.readBy[m.visit] == s.pass {
+			continue
+		}
+		events := s.log.visits[m.visit].before(s.time)
+		at := sort.Search(len(events), func(i int) bool { return secondOf(events[i].time) > m.second })
+		for at--; at >= 0 && secondOf(events[at].time) == m.second; at-- {
+			if has(events[at]) {
+				each(events, at)
+				break
+			}
+		}
+		if s.readBy[m.visit], limit = s.pass, limit-1; limit == 0 {
+			return
+		}
+	}
+}
+
+// scale turns a signal's votes from a position on into shares of `weight`. It adds `shrinkage` to
+// their total.
+func (s *eventSignals) scale(from int, g signal, weight, shrinkage float32) {
+	votes, total := s.votes[from:], shrinkage
+	for _, v := range votes {
+		if v.signal == g {
+			total += v.score
+		}
+	}
+	for i := range votes {
+		if votes[i].signal == g {
+			votes[i].score *= weight / total
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package basket
+
+import (
+	"cmp"
+	"slices"
+)
+
+// pairShrinkage is added to the total of an item's pairs, so that an item with few visitors leaves
+// most of its weight to the other signals.
+const pairShrinkage = 5
+
+// EventWidth is Width for an event log.
+func EventWidth(ids int) int { return max(min(128, ids, 1<<22/3/max(ids, 1)), 1) }
+
+// ViewEvents is View for the model of an event log, which has one more table.
+func ViewEvents(params []float32, ids int) Model {
+	n := ids * ((len(params)/ids - 2) / 3)
+	m := View(params[:len(params)-n], ids)
+	m.nearby = params[len(params)-n:]
+	return m
+}
+
+// step holds the visitors who went from item `from` directly to `to`, and who had the two nearby.
+type step struct {
+	from, to      int32
+	after, nearby float32
+}
+
+// setEventTables turns summed counts into each item's shares of the items that follow it, and of
+// those near it. Both tables have the same neighbours. Counts below MinCustomers are dropped first.
+func (m Model) setEventTables(sum []int64) {
+	clear(m.weights)
+	clear(m.neighbours)
+	clear(m.nearby)
+	ids, frequent, rank := m.ids(), m.frequent(), m.ranks()
+	afterAt, nearbyAt, rareAt := eventSections(ids)
+	rare, n := m.rareSteps(sum[rareAt:], rank), min(ids, maxFrequentEvents)
+	var row []step
+	for a := range int32(ids) {
+		row = row[:0]
+		for ; len(rare) > 0 && rare[0].from == a; rare = rare[1:] {
+			row = append(row, rare[0])
+		}
+		for j, b := range frequent {
+			i := rank[a]
+			if i < 0 {
+				break
+			}
+			s := step{a, b, reliable(sum[afterAt+i*n+j]),
+				reliable(sum[nearbyAt+triangle(max(i, j))+min(i, j)])}
+			if i != j && s.after+s.nearby > 0 {
+				row = append(row, s)
+			}
+		}
+		m.setEventRow(a, row)
+	}
+}
+
+// reliable returns a count, or 0 if it is below MinCustomers.
+func reliable(visitors int64) float32 {
+	if visitors < MinCustomers {
+		return 0
+	}
+	return float32(visitors)
+}
+
+// rareSteps decodes a sum of sketches, and sorts the result by item.
+func (m Model) rareSteps(sum []int64, rank []int) (steps []step) {
+	ids := int32(m.ids())
+	for _, p := range decodeSketch(sum, 2*m.ids()) {
+		count, a, b := reliable(int64(p.count)), p.a, p.b%ids
+		switch {
+		case count == 0 || a >= ids || b == 0 || a == b || min(rank[a], rank[b]) >= 0:
+		case p.b >= ids:
+			steps = append(steps, step{a, b, count, 0})
+		default:
+			steps = append(steps, step{a, b, 0, count}, step{b, a, 0, count})
+		}
+	}
+	slices.SortStableFunc(steps, func(s, t step) int {
+		return cmp.Or(cmp.Compare(s.from, t.from), cmp.Compare(s.to, t.to))
+	})
+	merged := steps[:0]
+	for _, s := range steps {
+		if n := len(merged) - 1; n >= 0 && merged[n].from == s.from && merged[n].to == s.to {
+			merged[n].after, merged[n].nearby = merged[n].after+s.after, merged[n].nearby+s.nearby
+		} else {
+			merged = append(merged, s)
+		}
+	}
+	return merged
+}
+
+// setEventRow keeps the neighbours with the largest sums of both shares.
+func (m Model) setEventRow(item int32, row []step) {
+	var after, nearby float32 = pairShrinkage, pairShrinkage
+	for _, s := range row {
+		after, nearby = after+s.after, nearby+s.nearby
+	}
+	for i := range row {
+		row[i].after, row[i].nearby = row[i].after/after, row[i].nearby/nearby
+	}
+	slices.SortFunc(row, func(s, t step) int {
+		return cmp.Or(cmp.Compare(t.after+t.nearby, s.after+s.nearby), cmp.Compare(s.to, t.to))
+	})
+	for k, s := range row[:min(len(row), m.width)] {
+		at := int(item)*m.width + k
+		m.neighbours[at], m.weights[at], m.nearby[at] = float32(s.to), s.after, s.nearby
+	}
+}
