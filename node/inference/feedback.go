@@ -80,6 +80,9 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, fmt.Errorf("prediction_id is %q; expected the 32 hexadecimal digits from the "+
 			"prediction's response", f.PredictionID)
 	}
+	if m := s.models()[f.Model]; m != nil && schemas.IsEventLog(m.model.Schema) {
+		return nil, errEventFeedback(m.model.Schema)
+	}
 	p, err := s.findPrediction(f, [16]byte(id), now)
 	if err != nil {
 		return nil, err
@@ -95,6 +98,9 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 			m.Name, m.Schema.Name)
 	}
 	own := table.Schema()
+	if schemas.IsEventLog(own) {
+		return nil, errEventFeedback(own)
+	}
 	examples := s.rowsForStore(p, own)
 	if examples == nil {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data", m.Name,

@@ -166,6 +166,8 @@ var ingestErrors = []struct {
 		"free disk space on the node, then send the batch again"},
 	{store.ErrNotStored, http.StatusServiceUnavailable,
 		"send the batch again later; run choir node status to check for damage"},
+	{validate.ErrIncompleteEvent, 0, "an event needs a session or a customer, and an item or a " +
+		"search term; leave out other events, such as views of the home page"},
 	{validate.ErrRejected, 0, "correct the batch; if it is already correct, add ?as_is"},
 	{validate.ErrTotals, 0, "remove the totals row and send the batch again; if the row is ordinary " +
 		"data, add ?as_is"},
@@ -201,4 +203,11 @@ func writeIngestError(w http.ResponseWriter, err error) {
 		errReply.Hint += "; the table would accept these rows with grow: true in its schema"
 	}
 	Reply(w, cmp.Or(code, http.StatusBadRequest), errReply)
+}
+
+// errEventFeedback refuses feedback for an event log. An outcome does not say what kind of event it
+// was, and the shop would post the same event again.
+func errEventFeedback(s *schemas.Schema) error {
+	return fmt.Errorf("table %s is an event log, which takes no feedback; post the visitor's next "+
+		"event to /v2/tables/%[1]s/rows, or import it with choir data import", s.Name)
 }

@@ -275,6 +275,8 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	switch {
 	case known:
 		return x, nil
+	case schemas.IsMissingWord(text) && c.Name == g.schema.Label && schemas.IsEventLog(g.schema):
+		return math.NaN(), nil
 	case schemas.IsMissingWord(text) && c.Name == g.schema.Label:
 		return math.NaN(), checkNoOutcome(c, text)
 	case schemas.IsMissingWord(text) && !c.Required:

@@ -30,7 +30,11 @@ func (f Format) readForJob(
 		// input is never skipped, because prediction needs an output for every row.
 		// Nor is a row that waits for its label, because it is an event of the history.
 		waiting := job.History != nil && math.IsNaN(row[job.LabelPlace()])
-		if !terms.Into(confined, row) && !p.Unlabelled && !waiting {
+		valid := terms.Into(confined, row)
+		if !valid && schemas.IsEventLog(job) { // a search needs no item
+			valid = schemas.EventPlaces(job).HasAction(confined)
+		}
+		if !valid && !p.Unlabelled && !waiting {
 			left++
 			return nil
 		}

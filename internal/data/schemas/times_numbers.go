@@ -53,3 +53,15 @@ func StoredTime(x float64) time.Time {
 	t, _ := TimeOf(x)
 	return t
 }
+
+// InUnit converts a stored Unix time to another unit, with a precision of microseconds. It returns
+// x unchanged unless both units are those of Unix times, and x is too large to be a counter.
+func InUnit(x float64, to TimeUnit) float64 {
+	t, from := TimeOf(x)
+	if from == to || !from.SinceEpoch() || !to.SinceEpoch() || t.Year() < 1980 {
+		return x
+	}
+	whole := float64(t.Unix())
+	micros := math.Round((x - whole*from.perSecond) * 1e6 / from.perSecond)
+	return whole*to.perSecond + micros*to.perSecond/1e6
+}

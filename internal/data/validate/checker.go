@@ -13,10 +13,14 @@ import (
 // reader calls NextRow, then Text and Value for each field, and Check after the last row.
 type Checker struct {
 	Line *int // line of the current row; updated by the reader
+	// NoIDs turns off the check for rounded ids. Programs that post events make up session ids, which
+	// may well end in zeros.
+	NoIDs bool
 
 	schema   *schemas.Schema
 	review   *Review
 	asIs     bool
+	events   bool // the rows are events, whose numbers no model reads
 	columns  []Column
 	row      int   // sequence number of the current row; never 0
 	absentIn []int // for each column, the number of the last row that lacked it
@@ -26,7 +30,8 @@ type Checker struct {
 // confirmed that the file is correct.
 func NewChecker(s *schemas.Schema, review *Review, asIs bool) Checker {
 	return Checker{Line: new(int), schema: s, review: cmp.Or(review, &Review{}), asIs: asIs,
-		columns: make([]Column, len(s.Columns)), row: 1, absentIn: make([]int, len(s.Columns))}
+		columns: make([]Column, len(s.Columns)), row: 1, absentIn: make([]int, len(s.Columns)),
+		events: schemas.IsEventLog(s)}
 }
 
 // Review returns the Review in which the Checker stores its results. It is never nil.
@@ -42,9 +47,9 @@ func (ch *Checker) NextRow() { ch.row++ }
 // amount in a different unit than the rest of the column.
 func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error {
 	switch {
-	case Identifies(c):
+	case Identifies(c) && !ch.NoIDs:
 		ch.columns[k].ID(*ch.Line, strings.TrimSpace(text))
-	case c.Kind != schemas.Numeric, c.Quantity, math.IsNaN(x):
+	case c.Kind != schemas.Numeric, c.Quantity, ch.events, math.IsNaN(x):
 	case c.Duration != "", c.Since != "": // durations are converted to the column's unit
 	case ch.asIs:
 		ch.columns[k].Amount(*ch.Line, text)
@@ -57,7 +62,7 @@ func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error 
 // Value records the parsed value of a field.
 func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 	switch {
-	case c.Kind != schemas.Numeric:
+	case c.Kind != schemas.Numeric, ch.events:
 	case c.Quantity: // a day of returns or bulk orders is not a change of unit
 	case ch.absentIn[k] == ch.row:
 		ch.columns[k].Absent()

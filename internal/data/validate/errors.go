@@ -37,3 +37,7 @@ var ErrOtherFile = errors.New("the file type is not supported")
 // ErrOtherRows is wrapped by the error about a batch prediction file that lacks most of the model's
 // inputs.
 var ErrOtherRows = errors.New("the file lacks most of the model's input columns")
+
+// ErrIncompleteEvent is wrapped by the error for a posted event that has no visitor, or has neither
+// an item nor a search term.
+var ErrIncompleteEvent = errors.New("the event is incomplete")

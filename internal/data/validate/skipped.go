@@ -13,6 +13,9 @@ type Skipped struct {
 	//   - `NoOwner` counts the rows that were skipped because they lack a required row owner.
 	//   - `Further` lists the file's columns that are not in the schema.
 	//   - `Absent` lists the optional columns that the file lacks.
+	//
+	// In any event log, `NoOutcome` counts the rows with neither an item nor a search term, and
+	// `NoOwner` the other rows with neither a session nor a customer.
 	NoOutcome int      `json:"no_outcome,omitempty"`
 	NoOwner   int      `json:"no_owner,omitempty"`
 	Further   []string `json:"further_columns,omitempty"`

@@ -307,7 +307,7 @@ func (c *Command) load(
 		return importHint(cmp.Or(rowsfile.PipeError(file), err))
 	}
 	rowsfile.PrintSkipped(t, got.Skipped)
-	if got.Skipped.NoOutcome > 0 && !schemas.MergesFiles(schema) {
+	if got.Skipped.NoOutcome > 0 && !schemas.MergesFiles(schema) && !got.EventLog {
 		fmt.Fprintln(t.Err, "note: rows without an outcome were skipped. If you import them later from "+
 			"a new export, the other rows will be duplicated; to prevent this, set key: true on the "+
 			"column that identifies a row")

@@ -70,7 +70,8 @@ type Config struct {
 	// streamBaskets is set by StreamBaskets.
 	streamBaskets bool
 	// Batch means that the input is a small batch of JSON events rather than a full export. In such
-	// a batch, the column that identifies a row's owner may be absent from every event.
+	// a batch, the column that identifies a row's owner may be absent from every event. In an event
+	// log, a row of a batch may lack its time, and is invalid without a visitor or an action.
 	Batch bool `json:"-"`
 	// Room, if not nil, limits the memory and temporary disk space used to read Parquet files,
 	// workbooks and images.

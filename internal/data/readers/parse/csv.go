@@ -74,6 +74,10 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 				err = cmp.Or(CheckName(name), err)
 			}
 		}
+		const twoNames = 4
+		if headerScore(t.Header, s) < twoNames { // the line may be a row
+			err = hideCells(s, err)
+		}
 		return nil, fmt.Errorf("%s:%d: %w", name, t.Line, err)
 	}
 	if err := f.findInherited(); err != nil {

@@ -79,7 +79,12 @@ func (f *tableReader) matchHeader(header []string) (err error) {
 	for k := 0; f.image >= 0 && k < len(has); k++ {
 		has[k] = has[k] || schemas.FillsPixel(s, k)
 	}
+	var omitted []int
+	if f.fields.config.Batch {
+		omitted = f.allowOmitted(has, unknown)
+	}
 	f.missing, err = f.checkColumns(has, unknown, header)
+	f.missing = append(f.missing, omitted...)
 	return err
 }
 

@@ -76,7 +76,8 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float64) error {
 	c := &s.Columns[k]
 	text = strings.TrimSpace(text)
-	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) {
+	if slices.Contains(f.missing, text) || c.Remarks && schemas.IsRemark(text) ||
+		c.Search && schemas.IsMissingWord(text) {
 		text = ""
 	}
 	if f.config.Texts != nil {

@@ -81,6 +81,7 @@ func (f *LineReader) checkKeys() error {
 	if f.objects == 0 {
 		return nil
 	}
+	f.allowOmitted(f.everSeen, f.skipped.Further)
 	f.everSeen[f.label] = f.everSeen[f.label] || len(f.skipped.Further) == 0
 	for k := range f.schema.Columns {
 		c := &f.schema.Columns[k]
@@ -164,14 +165,17 @@ func (f *LineReader) setMember(name string, v any, row schemas.Row, given []bool
 	if x, ok := v.(float64); ok && f.asText(k, x) {
 		return f.setText(row, k, strconv.FormatFloat(x, 'f', -1, 64))
 	}
-	if n, ok := v.(json.Number); ok && f.schema.Columns[k].Kind != schemas.Text {
+	c := &f.schema.Columns[k]
+	if n, ok := v.(json.Number); ok && (c.Kind != schemas.Text || c.Search) {
 		v = string(n)
 	}
 	if text, ok := v.(string); ok || v == nil {
 		return f.setText(row, k, text)
 	}
-	return f.set(row, k, func(_ *schemas.Column,
-		into []float64) error {
+	return f.set(row, k, func(c *schemas.Column, into []float64) error {
+		if c.Search {
+			return errors.New("expected a string")
+		}
 		return f.fields.parseValue(f.schema, k, v, into)
 	})
 }
@@ -210,11 +214,11 @@ func (f *LineReader) unknownKey(name string) error {
 }
 
 // asText reports whether a JSON number must be parsed as text, like a CSV field. This is true in
-// columns of dates, in open category columns and in boolean labels. It is also true for a number
-// that is configured to mean a missing value.
+// columns of dates, in open category columns, in search columns and in boolean labels. It is also
+// true for a number that is configured to mean a missing value.
 func (f *LineReader) asText(k int, x float64) bool {
 	c := &f.schema.Columns[k]
-	return c.Kind == schemas.Time || c.Since != "" || c.Open ||
+	return c.Kind == schemas.Time || c.Since != "" || c.Open || c.Search ||
 		c.Pending != nil && schemas.IsPending(c, strconv.FormatFloat(x, 'f', -1, 64)) ||
 		k == f.label && c.Kind == schemas.Boolean || len(f.fields.missing) > 0 &&
 		slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))

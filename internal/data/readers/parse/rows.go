@@ -46,7 +46,8 @@ type rowReader struct {
 	ends     []endCell    // cells of the current row that are parsed last
 	inherits *inheritance // nil if no column inherits
 
-	identifiers *identifierReader // may be nil
+	identifiers *identifierReader    // may be nil
+	events      *schemas.EventLayout // nil unless the rows are events
 }
 
 func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
@@ -55,7 +56,8 @@ func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
 		fields:  newFieldParser(config, s),
 		checker: validate.NewChecker(s, config.Review, config.AsIs)}
 	f.pending.unlisted = map[string]int{}
-	f.inherits = newInheritance(s, &f.fields)
+	f.inherits, f.events = newInheritance(s, &f.fields), eventLayout(s, config)
+	f.checker.NoIDs = f.events != nil && config.Batch
 	return f
 }
 
@@ -131,8 +133,10 @@ func (f *rowReader) readAll(
 // back otherwise.
 func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 	counts, g := err == nil, f.fields.config.Growth
-	if counts && (f.allowsOpenRows() || f.pending.cell != "") && !f.fields.config.Unlabelled &&
-		math.IsNaN(row[f.places[f.label]]) {
+	if counts && f.events != nil {
+		counts = f.countEvent(row)
+	} else if counts && (f.allowsOpenRows() || f.pending.cell != "") &&
+		!f.fields.config.Unlabelled && math.IsNaN(row[f.places[f.label]]) {
 		f.pending.count(&f.schema.Columns[f.label])
 		if f.keepsPending() {
 			f.pending.kept++
@@ -214,6 +218,12 @@ func (f *rowReader) set(
 	if err == nil {
 		f.checker.Value(c, k, into[0])
 	}
+	if f.eventMayOmit(c) && (err == nil || f.fields.lastEmpty) && (!c.Key || c.Kind == schemas.Time) {
+		if err != nil {
+			into[0] = math.NaN()
+		}
+		return nil
+	}
 	if err == nil && k == f.label && math.IsNaN(into[0]) {
 		err = errNoLabel
 	}
@@ -250,6 +260,9 @@ var (
 // finishRow does the work that needs all cells of a row.
 func (f *rowReader) finishRow(row schemas.Row) error {
 	err := f.setEnds(row)
+	if err == nil && f.events != nil {
+		return f.checkEvent(row)
+	}
 	// A row that is skipped for lack of a label needs no key.
 	if err == nil && f.lacksKey != "" && !math.IsNaN(row[f.places[f.label]]) {
 		return f.columnError(f.lacksKey, errNoKey)
@@ -268,6 +281,7 @@ func (f *rowReader) columnError(column string, err error) error {
 	if err == nil {
 		return nil
 	}
+	err = hideCells(f.schema, err)
 	if f.fields.config.Bad != nil {
 		f.faults = append(f.faults, validate.Fault{Column: column, Err: err})
 		return nil

@@ -44,6 +44,7 @@ type Table struct {
 	sample   [][]string // the first rows, used to validate the header
 	warnings []FieldWarning
 	notes    sideNotes
+	searches *schemas.Schema // the schema, if it has a search column
 
 	twoHeaders bool // true if the first row is a second header line and must be skipped
 
@@ -62,6 +63,12 @@ func (p Parser) OpenTable(r io.Reader, name string, s *schemas.Schema) (t *Table
 			t.asIs = p.AsIs
 			t.findIndexes(s)
 			t.expectTotals(p)
+			if schemas.IsEventLog(s) { // events have no amounts, and a visitor may search for "total"
+				t.totals = nil
+			}
+			if s != nil && schemas.SearchColumn(s) != nil {
+				t.searches = s
+			}
 			if s == nil || s.Grow {
 				t.expectNotes(t.sample)
 			}
@@ -201,7 +208,7 @@ func (t *Table) Next() (line int, fields []string, err error) {
 		}
 	}
 	if more := fields[min(len(fields), len(t.Header)):]; len(fields) < len(t.Header) ||
-		!isBlank(more) {
+		!isBlank(more) || t.hasExtraFields(fields) {
 		return t.Line, nil,
 			t.badRow(fmt.Errorf("wrong number of fields: got %d, expected %d", len(fields), len(t.Header)))
 	}
@@ -292,7 +299,7 @@ func (t *Table) recordLine() int {
 
 func (t *Table) badRow(err error) error {
 	t.discardRow()
-	return validate.NewBadRow(t.name, t.Line, validate.Fault{Err: err})
+	return validate.NewBadRow(t.name, t.Line, validate.Fault{Err: hideCells(t.searches, err)})
 }
 
 // wrapError adds the file, the line and the position to an error.

@@ -22,6 +22,7 @@ type Appender struct {
 	Report  *LabelReport
 	groups  *schemas.Keys // nil if the schema has no group column
 	periods schemas.Periods
+	events  *schemas.EventLayout // nil unless the table is an event log
 	// These hold the splits of groups in an import by period.
 	storedGroups, newGroups splitsByGroup
 	// `place` is the sequence number of the import's last block, or 0 if the import has no blocks.
@@ -88,6 +89,9 @@ func (tx *Tx) AppendTo(id string) *Appender {
 		a.Report, a.groups = NewLabelReport(tx.schema), schemas.GroupKeys(tx.schema)
 		a.periods = schemas.PeriodsOf(tx.schema)
 	}
+	if schemas.IsEventLog(tx.schema) {
+		a.events = new(schemas.EventPlaces(tx.schema))
+	}
 	if tx.base.state.Import(id) != nil {
 		for _, b := range slices.Backward(tx.base.state.Blocks) {
 			if b.ImportID == id {
@@ -134,6 +138,7 @@ func (a *Appender) AddUnchecked(row schemas.Row, m Meta) (place uint64, err erro
 		return 0, err
 	}
 	a.Report.Add(row, &m)
+	a.noteEvent(row, &m)
 	a.rows.add(row, m)
 	if a.rows.Len() >= a.limit() {
 		a.flush()

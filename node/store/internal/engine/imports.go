@@ -72,6 +72,8 @@ type ImportRecord struct {
 	// Forms holds the format options with which the imported sheet was read. It is set only if the
 	// file is a workbook with several sheets.
 	Forms SheetFormat `json:"forms,omitzero"`
+	// NewestEvent is the latest plausible time that the import has added to an event log, as stored.
+	NewestEvent float64 `json:"newest_event,omitempty"`
 	ValidationResult
 	ReadSettings
 }

@@ -125,6 +125,8 @@ type batchWriter struct {
 	corrects bool
 	// `repeats` is true if unchanged rows were stored again, because their label delay has ended.
 	repeats bool
+	// `untimed` is true if the batch has events that get the node's time.
+	untimed bool
 }
 
 // read parses the rows before the transaction starts, so that a slow sender does not block other
@@ -159,7 +161,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 	if err == nil {
 		_, err = io.Copy(io.Discard, in)
 	}
-	b.digest = in.digest()
+	b.digest, b.untimed = in.digest(), b.lacksTimes()
 	if err == nil && len(b.rows) == 0 {
 		return noRows(schema, b.src.Name, b.Skipped)
 	}
@@ -193,6 +195,10 @@ func (b *batchWriter) store(ctx context.Context, im *Importer) error {
 	if b.Already && b.confirms(tx) {
 		return b.confirm(tx)
 	}
+	if b.Already && b.untimed { // lost rows are recognised by their values, including the time
+		return nil
+	}
+	b.stampEvents(im)
 	if b.Already {
 		return b.restoreLostRows(ctx, tx)
 	}
@@ -230,9 +236,10 @@ const tokenLife = 7 * 24 * time.Hour
 
 // openTokens opens the index of idempotency tokens, and sets b.Already if the batch was stored
 // before. It returns nil if the batch has no token and the table has a key, because such a batch
-// does not need the index.
+// does not need the index. Nor is a batch without a token a retry if its events have no times,
+// because a visitor may repeat an action.
 func (b *batchWriter) openTokens(tx *table.Tx) (*keyindex.Index, error) {
-	if b.token == "" && tx.Schema().Keyed() {
+	if b.token == "" && (tx.Schema().Keyed() || b.untimed) {
 		return nil, nil
 	}
 	seen, err := tx.OpenTokenIndex()

@@ -24,13 +24,14 @@ func (f *fileWriter) mergeLines(
 		return f.file.to.Import, markColumnsAdded(tx, absent)
 	}
 	p := &linePairs{pairs: tx.NewSorter(), obsolete: tx.NewSorter(), known: bitset{},
-		paired: bitset{}, items: tx.Schema().LabelColumn().Kind == schemas.ID}
+		paired: bitset{}, items: tx.Schema().LabelColumn().Kind == schemas.ID,
+		events: schemas.IsEventLog(tx.Schema())}
 	defer p.reset()
 	filled, err := f.backfillTexts(ctx, old, absent, p.paired)
 	if err == nil {
 		err = p.find(ctx, &f.file, absent, old != nil)
 	}
-	if err == nil {
+	if err == nil && !p.events {
 		// Only unpaired rows may supply an owner, or guests would get those of similar rows.
 		backfill := f.newOwnerBackfill(old, absent)
 		backfill.paired = p.paired
@@ -68,6 +69,9 @@ func (f *fileWriter) mergeLines(
 func (f *fileWriter) checkUnpaired(
 	ctx context.Context, p *linePairs, absent []string,
 ) (string, error) {
+	if p.events { // an event that differs from the stored ones is another event
+		return "", nil
+	}
 	p.known.addAll(p.paired)
 	text, err := checkOverlap(ctx, f.tx, &f.file, p.known, absent, &f.src)
 	if err != nil || p.ambiguous == 0 {

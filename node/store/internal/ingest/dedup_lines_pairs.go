@@ -27,10 +27,11 @@ const (
 
 // The flags of a line.
 const (
-	lineStored  = 1 << iota
-	lineGrouped // the file replaces this set; to other sets it only adds
-	lineOpen    // the label is missing, or is stored and provisional
-	lineNarrow  // the stored row lacks a column that later files may have
+	lineStored      = 1 << iota
+	lineGrouped     // the file replaces this set; to other sets it only adds
+	lineOpen        // the label is missing, or is stored and provisional
+	lineNarrow      // the stored row lacks a column that later files may have
+	lineSessionless // the event has no session
 )
 
 // maxSetLines bounds memory use. A larger set is no order, and is merged in parts as if it had no
@@ -46,6 +47,7 @@ type linePairs struct {
 	partial   int            // groups of which the file has only a subset
 	ambiguous int            // new rows without a group that may be changed versions of stored rows
 	items     bool           // the label is a purchased item, not an outcome
+	events    bool           // the table is an event log; see dedup_lines_events.go
 	// Of the groups that are both stored and in the file, `unrelated` counts those that have no line
 	// in common, and `related` the others. `surplus` counts the stored lines that got no successor.
 	related, unrelated, surplus int
@@ -64,6 +66,9 @@ func (p *linePairs) reset() {
 // describer returns a function that computes a row's line, and reports whether the row has a group
 // or a time by which it can be recognised. `absent` lists the columns that the file lacks.
 func (p *linePairs) describer(tx *table.Tx, absent []string) func(schemas.Row) (line, bool) {
+	if p.events {
+		return describeEvents(tx, absent)
+	}
 	s, added := tx.Schema(), addedColumns(tx)
 	type column = *schemas.Column
 	group := newRowHasher(s, func(c column) bool { return c.Group || c.Kind == schemas.Time })
@@ -173,22 +178,30 @@ func (p *linePairs) pairSet(grouped bool) (err error) {
 	for _, l := range p.file {
 		p.known.add(l[lineID])
 	}
+	if p.events {
+		p.pairEvents()
+	} else {
+		err = p.pairLines(grouped)
+	}
+	for _, pair := range p.found {
+		err = cmp.Or(err, p.pairs.Add(pair))
+	}
+	return err
+}
+
+func (p *linePairs) pairLines(grouped bool) error {
 	inputs := func(l line) uint64 { return l[lineInputs] }
 	label := func(l line) uint64 { return l[lineLabel] >> 8 }
 	p.pairBy(func(l line) uint64 { return l[lineValues] }, 0, 0)
 	p.pairBy(func(l line) uint64 { return inputs(l) ^ label(l) }, lineNarrow, 0)
 	p.pairBy(inputs, 0, lineOpen)
 	if grouped {
-		err = p.replaceGroup(inputs, label)
-	} else {
-		// No final label changes, so one more row in a file is at most one more row for a private job.
-		p.pairBy(inputs, lineOpen, 0)
-		p.ambiguous += min(len(p.stored), len(p.file))
+		return p.replaceGroup(inputs, label)
 	}
-	for _, pair := range p.found {
-		err = cmp.Or(err, p.pairs.Add(pair))
-	}
-	return err
+	// No final label changes, so one more row in a file is at most one more row for a private job.
+	p.pairBy(inputs, lineOpen, 0)
+	p.ambiguous += min(len(p.stored), len(p.file))
+	return nil
 }
 
 // replaceGroup pairs the remaining lines of a group, and lists the stored ones that it has lost.

@@ -276,7 +276,7 @@ func (u *upsert) compareRow(rows *engine.Rows, i, n int, hash, lacks uint64) (co
 	}
 	equal := u.hasher.hash(stored)[0] == hash
 	switch {
-	case u.onlyAdds, keepsLabel && equal:
+	case u.onlyAdds, keepsLabel && equal, u.isFinalEvent(rows):
 		u.counts.unchanged++
 	case equal && !u.revives(rows, i):
 		u.counts.unchanged++
@@ -287,6 +287,12 @@ func (u *upsert) compareRow(rows *engine.Rows, i, n int, hash, lacks uint64) (co
 			replacement{place: rows.Place(), i: i, n: n, absent: absent, keepsLabel: keepsLabel})
 	}
 	return confirmed
+}
+
+// isFinalEvent reports whether a block holds events, which are never replaced. The exception is a
+// block from before the table gained a column, such as the owner, which a file may then fill in.
+func (u *upsert) isFinalEvent(rows *engine.Rows) bool {
+	return schemas.IsEventLog(u.tx.Schema()) && u.tx.Block(rows.Place()).ShapeID == u.tx.Shape().ID
 }
 
 // revives reports whether importing an expired row again makes it usable. This is true for a row

@@ -59,6 +59,8 @@ type Imported struct {
 	// Grown reports the categories, ids and ranges that the rows added to the schema. Only a schema
 	// that sets Grow is extended in this way.
 	Grown growth.Grown `json:"grown,omitempty"`
+	// EventLog is true if the rows are events. Unchanged then counts those that were already stored.
+	EventLog bool `json:"event_log,omitempty"`
 }
 
 // String describes the result in a line.
@@ -71,7 +73,13 @@ func (i Imported) String() string {
 	if i.Import.ID != "" {
 		text = fmt.Sprintf("import %s: %s", i.Import.ID, text)
 	}
-	if i.Replaced+i.Unchanged > 0 {
+	outcome, owner := "an outcome", "a customer"
+	if i.EventLog {
+		outcome, owner = "an item or a search term", "a session or a customer"
+	}
+	if i.EventLog && i.Replaced == 0 && i.Unchanged > 0 {
+		text += fmt.Sprintf(", %d already stored", i.Unchanged)
+	} else if i.Replaced+i.Unchanged > 0 {
 		text += fmt.Sprintf(", %d replaced, %d unchanged", i.Replaced, i.Unchanged)
 	}
 	if i.Removed > 0 {
@@ -91,12 +99,11 @@ func (i Imported) String() string {
 		text += fmt.Sprintf(", %s skipped", format.Count(i.Skipped.Rows, "bad row"))
 	}
 	if i.Skipped.NoOutcome > 0 {
-		text += fmt.Sprintf(", %s without an outcome skipped",
-			format.Count(i.Skipped.NoOutcome, "row"))
+		text += fmt.Sprintf(", %s without %s skipped", format.Count(i.Skipped.NoOutcome, "row"),
+			outcome)
 	}
 	if i.Skipped.NoOwner > 0 {
-		text += fmt.Sprintf(", %s without a customer skipped",
-			format.Count(i.Skipped.NoOwner, "row"))
+		text += fmt.Sprintf(", %s without %s skipped", format.Count(i.Skipped.NoOwner, "row"), owner)
 	}
 	text += refusedRowsText(i.Expired, i.Blocked)
 	if i.Erased > 0 {
@@ -260,6 +267,7 @@ func (im *Importer) importRows(
 	if !done.Already {
 		done.Expired, done.Blocked = f.gate.Expired, f.gate.Blocked
 	}
+	done.EventLog = f.clock != nil
 	return done, nil
 }
 

@@ -29,6 +29,7 @@ type fileWriter struct {
 	part   engine.Part
 	upsert *upsert // nil if the table has neither a key nor ReplaceGroups
 
+	clock   *eventClock // nil unless the table is an event log
 	blocked blockedRows
 	owners  *table.GroupOwners
 
@@ -62,7 +63,7 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 		part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
 		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
 	f.file.to.Import.ByPeriod = src.hasDefaultSplit() && tx.SplitsByPeriod()
-	f.owners = im.table.NewGroupOwners(tx.Schema())
+	f.owners, f.clock = im.table.NewGroupOwners(tx.Schema()), im.newEventClock()
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = math.MinInt64 // add raises it to the time of the newest row
 	}
@@ -87,6 +88,7 @@ func (f *fileWriter) close() {
 
 // add stages one row, unless it is expired or blocked by a tombstone.
 func (f *fileWriter) add(line int, row schemas.Row) error {
+	f.clock.convert(row)
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = report.Newest(report.AsOf, row, f.file.to.Now)
 	}

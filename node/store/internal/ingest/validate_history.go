@@ -75,9 +75,12 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 }
 
 // numberColumns maps the names of a schema's numeric columns to their offsets in a row. It omits a
-// quantity column, whose scale is not validated.
+// quantity column and the columns of an event log, whose scale is not validated.
 func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	all := map[string]int{}
+	if schemas.IsEventLog(schema) {
+		return all
+	}
 	for k := range schema.Columns {
 		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" && !c.Quantity {
 			all[c.Name] = sh.Columns[c.Name][0]

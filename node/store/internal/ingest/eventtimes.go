@@ -1,0 +1,101 @@
+package ingest
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/forget"
+)
+
+// eventClock keeps the times of an event log comparable. It converts Unix times to the unit of the
+// stored events, and gives a time to each posted event that has none.
+//
+// Such an event gets the node's time, but always sorts after the stored events. They may be ahead
+// of the node's clock, because a local time without a zone is read as UTC.
+type eventClock struct {
+	at     int     // offset of the time in a row
+	newest float64 // as stored; NaN if there are no events
+	unit   schemas.TimeUnit
+	now    time.Time
+}
+
+// newEventClock returns nil unless the table is an event log. It reads at most one block.
+func (im *Importer) newEventClock() *eventClock {
+	if !schemas.IsEventLog(im.table.Schema()) {
+		return nil
+	}
+	sn := im.table.Pin()
+	defer sn.Close()
+	st := sn.State()
+	c := &eventClock{at: schemas.EventPlaces(st.Schema).Time, newest: math.NaN(), now: im.table.Now()}
+	for _, r := range st.Imports {
+		if r.NewestEvent != 0 {
+			c.observe(r.NewestEvent)
+		}
+	}
+	// The events may all be far in the future, or date from before the table was an event log.
+	var rows engine.Rows
+	if math.IsNaN(c.newest) && len(st.Blocks) > 0 &&
+		sn.ReadBlock(st.Blocks[len(st.Blocks)-1], &rows) == nil {
+		for i := range rows.Len() {
+			c.observe(rows.Row(i)[c.at])
+		}
+	}
+	return c
+}
+
+func (c *eventClock) observe(x float64) {
+	if x > c.newest || math.IsNaN(c.newest) {
+		c.newest = x
+		_, c.unit = schemas.TimeOf(x)
+	}
+}
+
+// convert writes a row's time in the unit of the stored events. c may be nil.
+func (c *eventClock) convert(row schemas.Row) {
+	if c != nil {
+		row[c.at] = schemas.InUnit(row[c.at], c.unit)
+	}
+}
+
+// stampEvents converts the times of a batch of events, and fills in the missing ones. The caller
+// must hold the edit lock.
+func (b *batchWriter) stampEvents(im *Importer) {
+	c := im.newEventClock()
+	if c == nil {
+		return
+	}
+	for i, row := range b.rows {
+		if math.IsNaN(row[c.at]) {
+			row[c.at], b.timings[i] = c.next(), forget.Exact
+		} else if c.convert(row); !engine.IsPlausibleEvent(row[c.at], c.now.Unix()) {
+			continue
+		}
+		c.observe(row[c.at])
+	}
+}
+
+func (c *eventClock) next() float64 {
+	now := schemas.TimeLike(c.newest, float64(c.now.UnixMicro())/1e6)
+	if !(now <= c.newest) {
+		return now
+	}
+	later := math.Nextafter(c.newest, math.Inf(1))
+	if _, unit := schemas.TimeOf(later); unit != c.unit { // such as second 60 of a date in digits
+		return c.newest
+	}
+	return later
+}
+
+// lacksTimes reports whether the batch has events that need the node's time.
+func (b *batchWriter) lacksTimes() bool {
+	s := b.growth.Schema()
+	if !schemas.IsEventLog(s) {
+		return false
+	}
+	at := schemas.EventPlaces(s).Time
+	return slices.ContainsFunc(b.rows, func(row schemas.Row) bool { return math.IsNaN(row[at]) })
+}
