@@ -52,7 +52,10 @@ func (c *Items) add(name string) int32 {
 		return strings.Compare(c.names[id], name)
 	})
 	c.names, c.local = append(c.names, name), slices.Insert(c.local, at, id)
-	c.ids[name], c.catalogue = id, nil
+	c.ids[name] = id
+	if c.catalogue != nil {
+		c.catalogue = schemas.ExtendCatalogue(c.catalogue, name, id)
+	}
 	if c.Private != nil && c.Private(name) {
 		c.private[id] = true
 	}
@@ -66,7 +69,7 @@ func (c *Items) Len() int { return len(c.names) }
 func (c *Items) Name(id int32) string { return c.names[id] }
 
 // Catalogue returns an index of the names of all items. It returns the same pointer until the log
-// gains an item.
+// gains an item, and must not be used afterwards.
 func (c *Items) Catalogue() *schemas.Catalogue {
 	if c.catalogue == nil {
 		c.catalogue = schemas.NewCatalogue(&schemas.Column{Kind: schemas.ID, Min: 1,

@@ -12,7 +12,6 @@ import (
 	"choir.example/internal/data/unavailable"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
-	"choir.example/model/task"
 	"choir.example/node/store"
 )
 
@@ -20,10 +19,13 @@ import (
 // it also has the items that the release lacks.
 type purchases struct {
 	*basket.Recommender
+	schema *schemas.Schema // the release's
+	events bool            // whether it describes an event log
 	// These are offsets in a row of the release's schema. The request's items are row[from:to].
-	customer, time, from, to int
-	latest                   float64 // the newest time in the table, as stored
-	tunedOn                  int     // number of rows when the weights were chosen
+	at       schemas.EventLayout
+	from, to int
+	latest   float64 // the newest time in the table, as stored
+	tunedOn  int     // number of rows when the weights were chosen
 	// unavailable has one cache for the release's catalogue, and one for the log's.
 	unavailable struct{ shared, local unavailable.Cache }
 }
@@ -34,9 +36,11 @@ func loadPurchases(m *model.Model, table *store.Store, limit int, local bool) (*
 	p := &purchases{Recommender: predictor.NewRecommender(m, basket.NewLog(m.Schema), local)}
 	p.Log.Items.Private = looksPersonal
 	history := schemas.PurchaseHistory(m.Schema)
-	p.customer, _ = m.Schema.Place(history.By)
+	p.schema, p.events, p.at = m.Schema, schemas.IsEventLog(m.Schema), schemas.EventPlaces(m.Schema)
+	if !p.events {
+		p.at.Customer, _ = m.Schema.Place(history.By)
+	}
 	p.from, p.to = m.Schema.Place(history.Name)
-	p.time = timePlace(m.Schema)
 	if table == nil {
 		return p, nil
 	}
@@ -130,102 +134,39 @@ func (p *purchases) outdated(local bool) bool {
 	return p != nil && (p.Local != local || p.Log.Len() > p.tunedOn*5/4+1000)
 }
 
-// complete gives a request's row the current time if it has none, so that feedback becomes a new
-// basket. It reports whether the prediction needs a history that the node lacks.
-func (p *purchases) complete(row schemas.Row, now float64) (unknownOwner bool) {
-	if math.IsNaN(row[p.time]) {
-		row[p.time] = schemas.TimeLike(p.latest, now)
+// fillTime gives a request's row the current time if it has none, so that feedback becomes a new
+// basket.
+func (p *purchases) fillTime(row schemas.Row, now float64) {
+	if math.IsNaN(row[p.at.Time]) {
+		row[p.at.Time] = schemas.TimeLike(p.latest, now)
 	}
-	return row[p.to-1] == 0 && !math.IsNaN(row[p.customer]) && !p.Log.Knows(row[p.customer])
+}
+
+// stranger reports whether a prediction needs a history that the node lacks, and names the input
+// that identifies it. `listsNew` is true if the request lists items that the release lacks.
+func (p *purchases) stranger(row schemas.Row, listsNew bool) (input string, unknown bool) {
+	session, customer := p.at.Visitor(row)
+	input = schemas.PurchaseHistory(p.schema).By
+	switch {
+	case row[p.to-1] != 0 || !p.at.HasVisitor(row):
+		return input, false
+	case !p.events:
+		return input, !p.Log.Knows(customer)
+	case math.IsNaN(session):
+		input = p.schema.Columns[slices.IndexFunc(p.schema.Columns,
+			func(c schemas.Column) bool { return c.Owner })].Name
+	}
+	return input, !listsNew && len(p.at.Words(row)) == 0 && !p.Log.KnowsVisitor(session, customer)
 }
 
 // withGuests returns a copy of a purchase log's schema in which the customer may be missing.
 func withGuests(s *schemas.Schema) *schemas.Schema {
 	lenient := *s
 	lenient.Columns = slices.Clone(s.Columns)
-	lenient.Columns[schemas.ColumnIndex(s, schemas.PurchaseHistory(s).By)].Required = false
+	by := schemas.PurchaseHistory(s).By
+	for i := range lenient.Columns {
+		c := &lenient.Columns[i]
+		c.Required = c.Required && c.Name != by && !c.Event && (!c.Owner || !schemas.IsEventLog(s))
+	}
 	return &lenient
-}
-
-// basketRanker implements predictor.Ranker for the rows of one request.
-type basketRanker struct {
-	*histories
-	rows     []schemas.Row
-	lists    []itemList // nil if only the rows hold the request's items
-	released *schemas.Catalogue
-	shared   bool // whether the request asks for the federated model only
-}
-
-// ranker returns the predictor.Ranker for rows that histories.complete has prepared. It returns nil
-// unless the model is a basket recommender.
-func (r *release) ranker(rows []schemas.Row, lists []itemList, shared bool) predictor.Ranker {
-	h := r.histories
-	if h == nil || h.baskets == nil || rows == nil {
-		return nil
-	}
-	return basketRanker{h, rows, lists, r.predictor.Catalogue(), shared}
-}
-
-// usesLocalSales reports whether the model is a basket recommender that may use the node's own
-// popularity and items. They take the place of a personal model.
-func (h *histories) usesLocalSales() bool {
-	return h != nil && h.baskets != nil && h.deps.Personalises != nil && h.deps.Personalises(h.baskets)
-}
-
-func (r basketRanker) Rank(q predictor.Request, k int, w *predictor.Warnings) ([]task.Tensor, error) {
-	// Read allowStale first. Once it is false, the index no longer has the erased rows.
-	shared := r.shared || r.allowStale.Load()
-	r.mu.Lock()
-	p, catalogue, cache := r.purchases, r.released, &r.purchases.unavailable.shared
-	// A shared prediction must not reveal the node's own items, not even by a missing warning.
-	if !shared && r.namesItems(q) {
-		catalogue, cache = p.Log.Items.Catalogue(), &p.unavailable.local
-	}
-	r.mu.Unlock()
-	filter, err := predictor.FilterOf(catalogue, q, w)
-	if err != nil {
-		return nil, err
-	}
-	exclude := append(cache.IDs(q.Unavailable, catalogue), filter.Exclude...)
-	query := basket.Query{K: k, OnlyNew: q.OnlyNew, SharedOnly: shared, Candidates: filter.Candidates}
-	items := task.Tensor{Name: "items", Width: k, Texts: make([]string, len(r.rows)*k)}
-	scores := task.Tensor{Name: "scores", Width: k, Numbers: make([]float64, len(r.rows)*k)}
-	for i, row := range r.rows {
-		list := r.itemsOf(i, row[p.from:p.to])
-		query.Customer, query.With, query.Exclude = row[p.customer], list.ids, exclude
-		if list.raw != nil {
-			local, _, _ := catalogue.Find(list.raw) // readItemLists has reported any error
-			query.Exclude = append(local, exclude...)
-			// The release may have read the first word of a new item's name as another item.
-			query.With = slices.DeleteFunc(slices.Clone(list.ids),
-				func(id int32) bool { return !slices.Contains(local, id) })
-		}
-		r.mu.Lock()
-		best, shares := p.Recommend(query)
-		for rank, item := range best {
-			items.Texts[i*k+rank], scores.Numbers[i*k+rank] = p.Log.Items.Name(item), shares[rank]
-		}
-		r.mu.Unlock()
-	}
-	return []task.Tensor{items, scores}, nil
-}
-
-// namesItems reports whether the request may name items that only the node has. Other requests
-// avoid the log's catalogue, which every new item rebuilds.
-func (r basketRanker) namesItems(q predictor.Request) bool {
-	return q.Exclude != nil || q.Candidates != nil || q.Unavailable != nil ||
-		slices.ContainsFunc(r.lists, func(l itemList) bool { return l.raw != nil })
-}
-
-// itemsOf returns the items that row i of the request lists. `parsed` is that row's history column.
-func (r basketRanker) itemsOf(i int, parsed []float64) (list itemList) {
-	if r.lists != nil {
-		return r.lists[i]
-	}
-	for _, id := range parsed {
-		if id > 0 {
-			list.ids = append(list.ids, int32(id))
-		}
-	}
-	return list
 }

@@ -264,7 +264,7 @@ func (s *Server) findPrediction(f Feedback, id [16]byte, now time.Time) (*predic
 	if err := s.readExtended(p, m, all, in, warnings, space); err != nil {
 		return nil, err
 	}
-	_, err = m.histories.complete(rows, now, warnings)
+	_, err = m.histories.complete(rows, space.lists, now, warnings)
 	return p, err
 }
 

@@ -169,9 +169,9 @@ func (h *histories) read() error {
 
 // complete fills in the missing parts of a recommender's input rows. If a row has no list of past
 // items, the list is looked up by customer. A missing time is set to the current time. The result
-// lists, for each row, all items that the customer already has.
+// lists, for each row, all items that the customer already has. `lists` may be nil.
 func (h *histories) complete(
-	rows []schemas.Row, now time.Time, warnings *predictor.Warnings,
+	rows []schemas.Row, lists []itemList, now time.Time, warnings *predictor.Warnings,
 ) (has [][]int32, err error) {
 	if h == nil {
 		return nil, nil
@@ -182,6 +182,9 @@ func (h *histories) complete(
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	why := "this node has no rows for this customer"
+	if h.purchases != nil && h.purchases.events {
+		why = "this node has no events of this visitor"
+	}
 	if h.purchases == nil {
 		why += ", or the model knows none of the items in those rows"
 	} else if h.limit > 0 && h.purchases.tunedOn >= h.limit {
@@ -190,14 +193,17 @@ func (h *histories) complete(
 	for i, row := range rows {
 		var items []int32
 		var unknownOwner bool
+		var column string
 		if h.purchases != nil {
-			unknownOwner = h.purchases.complete(row, float64(now.Unix()))
+			h.purchases.fillTime(row, float64(now.Unix()))
+			column, unknownOwner = h.purchases.stranger(row, lists != nil && lists[i].raw != nil)
 		} else {
 			items, unknownOwner = h.holdings.Complete(row, float64(now.Unix()))
+			column = h.holdings.Owner
 		}
 		has = append(has, items)
 		if unknownOwner {
-			warnings.Add(schemas.PurchaseHistory(h.schema).By, i, why, "predicted without a history")
+			warnings.Add(column, i, why, "predicted without a history")
 		}
 	}
 	return has, nil

@@ -29,6 +29,7 @@ type inferRequest struct {
 	//   - binary_data_output: whether to send the outputs as binary data
 	//   - k: the number of items to recommend
 	//   - exclude, candidates, only_new: which items may be recommended
+	//   - target, rerank: what an event recommender predicts, and the search results that it orders
 	//   - log: false keeps the request out of the prediction log
 	//   - answer: "shared" selects the federated model instead of the personal model
 	Parameters any `json:"parameters,omitempty"`
@@ -293,7 +294,7 @@ func (r *release) features(
 	if rows, err = r.rows(in, warnings, space); err != nil {
 		return nil, nil, 0, newRequestError(failedInputs, err)
 	}
-	if space.ownedItems, err = r.histories.complete(rows, now, warnings); err != nil {
+	if space.ownedItems, err = r.histories.complete(rows, space.lists, now, warnings); err != nil {
 		return nil, nil, 0, newRequestError(failedInputs, err)
 	}
 	for _, note := range r.historyFeatures.complete(rows, now) {

@@ -36,21 +36,29 @@ func (r *release) readItemLists(
 		lists = append(lists, itemList{ids: ids})
 		if len(others) > 0 {
 			lists[i].raw = raw
-			why := "the release does not know which items go with " + schemas.Quoted(others[0])
-			if text, ok := raw.(string); ok && !strings.HasPrefix(text, "[") &&
-				strings.ContainsAny(strings.Join(others, ""), ",，") {
-				why += ` (commas do not separate items; send a JSON array such as ["a","b"])`
-			}
+			why := lists[i].unknown(others)
 			if r.predictor.UnseenHandler(w) == nil {
 				return nil, fmt.Errorf("row %d: input %s: %s", i+1, in.itemList, why)
 			}
-			w.Add(in.itemList, i, why, "skipped")
+			if !schemas.IsEventLog(r.model.Schema) { // there, the node's own pairs may know the item
+				w.Add(in.itemList, i, why, "skipped")
+			}
 		}
 		for back := range min(len(ids), to-from) {
 			row[to-1-back] = float64(ids[len(ids)-1-back])
 		}
 	}
 	return lists, nil
+}
+
+// unknown explains why the list's items with the given names cannot be used.
+func (l itemList) unknown(names []string) string {
+	why := "the release does not know which items go with " + schemas.Quoted(names[0])
+	if text, ok := l.raw.(string); ok && !strings.HasPrefix(text, "[") &&
+		strings.ContainsAny(strings.Join(names, ""), ",，") {
+		why += ` (commas do not separate items; send a JSON array such as ["a","b"])`
+	}
+	return why
 }
 
 // warnOfLabel adds a warning if a request seems to use the label to ask for related items. A request

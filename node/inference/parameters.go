@@ -13,7 +13,8 @@ const onlyNewParameter, logParameter = "only_new", "log"
 // knownParameters lists the request parameters that do not cause a warning. The last two have no
 // effect, but MLServer clients send them with every request.
 var knownParameters = []string{"k", predictor.Exclude, predictor.Candidates, answerParameter,
-	onlyNewParameter, logParameter, "binary_data_output", "content_type", "headers"}
+	onlyNewParameter, predictor.Target, predictor.Rerank, logParameter, "binary_data_output",
+	"content_type", "headers"}
 
 // question converts a request's parameters to prediction options.
 func (r *inferRequest) question() (predictor.Request, error) {
@@ -24,7 +25,9 @@ func (r *inferRequest) question() (predictor.Request, error) {
 	}
 	return predictor.Request{Items: parameter(r.Parameters, "k"), OnlyNew: onlyNew,
 		Exclude:    parameter(r.Parameters, predictor.Exclude),
-		Candidates: parameter(r.Parameters, predictor.Candidates)}, nil
+		Candidates: parameter(r.Parameters, predictor.Candidates),
+		Target:     parameter(r.Parameters, predictor.Target),
+		Rerank:     parameter(r.Parameters, predictor.Rerank)}, nil
 }
 
 // warnUnknownParameters adds a warning if the request has unknown parameters. An unknown parameter

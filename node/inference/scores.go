@@ -127,7 +127,7 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err
 	}
 	defer s.batches.acquire(m.cost.workspace + int64(scoring.StepRows(m.model))*m.cost.row)()
 	var warnings predictor.Warnings
-	owned, err := m.histories.complete(rows, s.deps.Now(), &warnings)
+	owned, err := m.histories.complete(rows, nil, s.deps.Now(), &warnings)
 	if err != nil {
 		return a, err
 	}

@@ -47,6 +47,47 @@ func (c *Catalogue) Find(items any) (ids []int32, unknown []string, err error) {
 	return ids, unknown, nil
 }
 
+// FindEach is like Catalogue.Find, but keeps the unknown items in their places, with id 0. The names
+// in a list are returned as they are spelled there.
+func FindEach(c *Catalogue, items any) (names []string, ids []int32, err error) {
+	if text, ok := items.(string); ok {
+		if text = strings.TrimSpace(text); strings.HasPrefix(text, "[") && json.Valid([]byte(text)) {
+			items, _ = jsonvalue.Value([]byte(text)) // cannot fail: the JSON is valid
+		}
+	}
+	if names, err = namesIn(items, func(string) phrases { return c.phrases }); err != nil {
+		return nil, nil, err
+	}
+	ids = make([]int32, len(names))
+	for i, name := range names {
+		if id, known := c.id(name); known {
+			ids[i] = int32(id)
+		}
+	}
+	list, _ := items.([]any)
+	for i, one := range list {
+		if spelled, ok := one.(string); ok {
+			names[i] = spelled
+		}
+	}
+	return names, ids, nil
+}
+
+// ItemName returns the form in which an item's name is compared.
+func ItemName(spelled string) string { return Composed(strings.TrimSpace(spelled)) }
+
+// ExtendCatalogue returns a catalogue of listed items with one more. It reuses the
+// memory of c, which must not be in concurrent use and must not be used afterwards.
+func ExtendCatalogue(c *Catalogue, name string, id int32) *Catalogue {
+	next := *c
+	next.ids[name] = float64(id)
+	if strings.Contains(name, " ") {
+		at, _ := slices.BinarySearch(next.phrases, name)
+		next.phrases = slices.Insert(next.phrases, at, name)
+	}
+	return &next
+}
+
 func (c *Catalogue) id(name string) (id float64, known bool) {
 	if !c.label.named() {
 		id, err := c.label.parse(name)
@@ -91,7 +132,7 @@ func namesIn(v any, phrasesIn func(text string) phrases) (names []string, err er
 func nameIn(v any) (string, error) {
 	switch v := v.(type) {
 	case string:
-		return Composed(strings.TrimSpace(v)), nil
+		return ItemName(v), nil
 	case json.Number:
 		return string(v), nil
 	case float64:

@@ -27,6 +27,14 @@ type List struct {
 	Items []string `json:"items"`
 }
 
+// Has reports whether the list, which may be nil, has an item.
+func (l *List) Has(name string) (listed bool) {
+	if l != nil {
+		_, listed = slices.BinarySearch(l.Items, name)
+	}
+	return listed
+}
+
 // Change edits a list. Its fields are applied in order, and its zero value changes nothing.
 type Change struct {
 	Set    []Name `json:"set"` // replaces the list, unless it is nil

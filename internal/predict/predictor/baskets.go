@@ -13,8 +13,8 @@ import (
 
 // Ranker recommends items with data that only a node has.
 type Ranker interface {
-	// Rank returns the outputs "items" and "scores", with k entries for each row of the request. An
-	// error means that the request is invalid.
+	// Rank returns the outputs "items" and "scores", with k entries for each row of the request,
+	// unless it re-ranks. An error means that the request is invalid.
 	Rank(q Request, k int, w *Warnings) ([]task.Tensor, error)
 }
 

@@ -86,6 +86,10 @@ type Request struct {
 	Adjust func(outputs []float32)
 	// OnlyNew omits the items that the row's customer already has, even if the model allows repeats.
 	OnlyNew bool
+	// Target says what an event recommender predicts; nil means TargetView. Rerank, if not nil,
+	// lists a search engine's results, which are all returned whatever Items is. Both are decoded
+	// JSON values.
+	Target, Rerank any
 	// Ranker, if not nil, computes a recommender's outputs in place of the model alone.
 	Ranker Ranker
 }
@@ -112,6 +116,9 @@ var ErrRequest = errors.New("invalid prediction request")
 func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Tensor, error) {
 	m := r.model
 	rows, width := len(q.Features)/m.Network.Inputs(), m.Network.Outputs()
+	if err := r.checkEventOptions(&q, w); err != nil {
+		return nil, usererr.WithKind(err, ErrRequest)
+	}
 	requested, err := task.WithItems(r.task, q.Items)
 	if err == nil && q.Reasons && rows > maxReasons {
 		err = fmt.Errorf("output %s is requested for %d rows, but is limited to %d rows per request; "+

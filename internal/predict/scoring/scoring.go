@@ -107,6 +107,7 @@ type Request struct {
 	Exclude    []string `json:"exclude"`
 	Candidates []string `json:"candidates"`
 	OnlyNew    bool     `json:"only_new,omitempty"`
+	Target     string   `json:"target,omitempty"`
 	// Identifiers is empty if the batch must not be logged.
 	Identifiers Identifiers `json:"identifiers,omitempty"`
 	// Last makes the node finish writing its log, and set Predictions.Log.
@@ -152,6 +153,9 @@ func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predict
 	one := predictor.Request{Items: q.Items, Reasons: q.Reasons, OnlyNew: q.OnlyNew,
 		Exclude: predictor.EncodeItems(q.Exclude), Candidates: predictor.EncodeItems(q.Candidates),
 		Unavailable: s.Unavailable}
+	if q.Target != "" {
+		one.Target = q.Target
+	}
 	for from := 0; from == 0 || from < len(rows); from += step {
 		if s.Pause != nil {
 			s.Pause()

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/predict/predictor"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -20,18 +21,17 @@ import (
 
 // predictFromFile makes a prediction directly from a model file, in the same way as a node would.
 func (c *Command) predictFromFile(t *cli.Terminal) error {
-	var schema *schemas.Schema
+	var m *model.Model
 	release, err := loadRelease(c, func(file []byte) (*predict.Release, error) {
 		// An error is ignored here, because predict.Load below reports it.
 		head, _, _ := safetensors.Detach(file)
-		if m, err := model.Decode(head); err == nil {
-			schema = m.Schema
-		}
+		m, _ = model.Decode(head)
 		return predict.Load(file)
 	})
 	if err != nil {
 		return err
 	}
+	schema := m.Schema
 	var known []tensorView
 	for _, name := range release.Inputs {
 		known = append(known, tensorView{Name: name, Datatype: "BYTES"})
@@ -59,8 +59,17 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 	if schema.Baskets && values[history.By] == "" {
 		delete(values, history.By) // a guest
 	}
-	got, err := release.Predict(values, predict.Options{Items: c.Items, Reasons: c.Reasons,
-		Filter: &predict.Filter{Exclude: c.Exclude, Candidates: c.Candidates}})
+	var got predict.Answer
+	if predictor.IsEvents(m) {
+		got, err = c.predictEvent(m, values)
+	} else {
+		got, err = release.Predict(values, predict.Options{Items: c.Items, Reasons: c.Reasons,
+			Filter: &predict.Filter{Exclude: c.Exclude, Candidates: c.Candidates}})
+		if c.Target != "" || c.Rerank != nil {
+			got.Warnings = append(got.Warnings,
+				"--target and --rerank are ignored because the model was not trained on an event log")
+		}
+	}
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,8 @@ type Command struct {
 	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM" group:"Recommendations:"`
 	OnlyNew    bool     `help:"Recommend only items that the customer has not bought before." group:"Recommendations:"`
+	Target     string   `help:"For an event log: predict the next view (the default) or the purchase." enum:"view,purchase," default:"" placeholder:"view|purchase" group:"Recommendations:"`
+	Rerank     []string `help:"For an event log: reorder these search results, given in the search engine's order. All are returned." placeholder:"ITEM" group:"Recommendations:"`
 	Values     []string `arg:"" optional:"" help:"A data file, - for standard input, or KEY=VALUE for each input. Omitted inputs are treated as missing values." placeholder:"FILE|KEY=VALUE"`
 
 	Schema string        `help:"For a model file: the table's schema, whose column aliases and time zone are then applied to the data file." placeholder:"FILE" type:"path"`
@@ -63,7 +65,8 @@ weekend=true. Keep the prediction's id for choir feedback. For an image model, p
 PNG or JPEG file: choir predict pets cat.jpg.
 
 A recommender predicts a customer's next purchases for customer=ID, and the items that go with others
-for history="ITEM ITEM". Use your schema's names for these two columns.
+for history="ITEM ITEM". For an event log, pass any of session=ID, customer=ID, search=TERM and
+history="ITEM ITEM". Use your schema's names for these columns.
 
 By default, the node on this machine makes the predictions. A model file from choir train or choir
 model pull works without a node: choir predict purchase.safetensors visits.csv.
@@ -92,6 +95,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(c.Values) == 0 && hasTableExtension(c.Name) {
 		return usererr.Usage(c.Name+" is a data file, not a model",
 			"put the model first: choir predict MODEL "+cli.ShellQuote(c.Name))
+	}
+	if err := c.checkEventFlags(); err != nil {
+		return err
 	}
 	if !c.isModelFile() && c.URL == "" && c.Wait == 0 {
 		if err := c.AwaitUp(ctx, t); err != nil {
@@ -132,6 +138,12 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if c.OnlyNew {
 		parameters["only_new"] = true
+	}
+	if c.Target != "" {
+		parameters["target"] = c.Target
+	}
+	if c.Rerank != nil {
+		parameters["rerank"] = c.Rerank
 	}
 	request := map[string]any{"inputs": inputs.columns, "parameters": parameters}
 	if c.Reasons {

@@ -37,7 +37,7 @@ type scorer struct {
 
 func (c *Command) scoringOptions() scoring.Request {
 	return scoring.Request{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
-		Candidates: c.Candidates, OnlyNew: c.OnlyNew}
+		Candidates: c.Candidates, OnlyNew: c.OnlyNew, Target: c.Target}
 }
 
 // fileScorer returns a scorer that uses a model file.
@@ -70,6 +70,10 @@ func (c *Command) fileScorer() (*scorer, error) {
 		unknownOwnerNote: "a model file contains no customer histories; add the histories as a column " +
 			"of the data file, or predict on a node"}
 	emptyHistory, q := schemas.NewHoldings(m.Schema, nil), c.scoringOptions()
+	rowScorer := scoring.Scorer{Model: m, Release: release}
+	if predictor.IsEvents(m) {
+		rowScorer.Ranker = release.WithoutNode()
+	}
 	// Discard the text encoders' progress output, because the progress of reading the file is
 	// already shown.
 	quiet := &cli.Terminal{Err: io.Discard}
@@ -85,7 +89,7 @@ func (c *Command) fileScorer() (*scorer, error) {
 				unknownOwners++
 			}
 		}
-		a, err := scoring.Scorer{Model: m, Release: release}.Score(q, rows, nil)
+		a, err := rowScorer.Score(q, rows, nil)
 		a.Strangers, a.Cut = unknownOwners, cut
 		return a, err
 	}
