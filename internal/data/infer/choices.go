@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
@@ -27,6 +28,9 @@ type Choices struct {
 	Inherit    []string // the columns that inherit from their group's first row, or None
 	Owner      string   // the owner column, or None
 	Baskets    bool     // the file is a purchase log
+	Session    string   // the session column of an event log, or None
+	Event      string   // its event column as COLUMN[=VALUE,...] with the purchases, or None
+	Search     string   // its column of search terms, or None
 	History    []string // see schemas.History.By, or None
 	Horizon    string   // a number of steps, or a duration
 
@@ -45,6 +49,7 @@ type role struct {
 	excluded bool // the caller ruled out the column as an input
 	public   bool // the caller declared the values public
 	kept     bool // the caller wants the column as an input
+	event    eventRole
 }
 
 // check returns an error if the choices are invalid, regardless of any file.
@@ -58,6 +63,13 @@ func (ch *Choices) check(label, positive string) error {
 	case ch.Baskets && (derived || positive != ""):
 		return usererr.Usage("--baskets needs an item as the label",
 			"omit --positive, --filled and --since")
+	case ch.asksForEvents() && ch.excludesEvents(positive):
+		return usererr.Usage("--session, --event and --search describe an event log, which has no "+
+			"outcome, inputs or groups", "omit --positive, --pending, --filled, --since, --label-delay, "+
+			"--keep, --group, --inherit, --history and --horizon")
+	case strings.HasPrefix(ch.Event, "="), strings.HasPrefix(ch.Event, None+"="):
+		return usererr.Usage(fmt.Sprintf("--event is %q; expected COLUMN, COLUMN=VALUE,... or none",
+			ch.Event), "")
 	case (derived || ch.Pending != nil) && label == "":
 		return usererr.Usage("--pending, --filled and --since require --label",
 			"name the column that holds the outcome with --label COLUMN")
@@ -97,6 +109,8 @@ func (c *collection) checkNames() error {
 	if err != nil {
 		return err
 	}
+	event, _ := ch.cutEvent()
+	others := []string{"--label", "--time", "--owner", "--ignore", "--session", "--event"}
 	flags[c.column(c.options.Label)] = []string{"--label"}
 	for _, one := range []columnChoice{
 		{"--since", named(ch.Since), []string{"--label"}},
@@ -109,6 +123,9 @@ func (c *collection) checkNames() error {
 		{"--public-values", ch.PublicValues, []string{"--group", "--owner"}},
 		{"--kind", kinds, []string{"--group", "--owner"}},
 		{"--keep", ch.Keep, []string{"--label", "--group", "--owner", "--ignore"}},
+		{"--session", named(ch.Session), append(others, "--public-values", "--kind")},
+		{"--event", named(event), others},
+		{"--search", named(ch.Search), append(others, "--public-values", "--kind", "--key")},
 	} {
 		for _, name := range one.names {
 			column := c.column(name)

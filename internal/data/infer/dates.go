@@ -95,6 +95,8 @@ func (d *drafter) isBetterTime(p, best *profile) bool {
 		return p.timeRank() < best.timeRank()
 	case max(gaps, -gaps) > d.rows/rowsPerGap:
 		return gaps < 0
+	case d.eventColumn(itemRole) != nil && wholeDays(d.instants(p)) != wholeDays(d.instants(best)):
+		return wholeDays(d.instants(best)) // only the time of day orders events
 	case placed != placedNames.MatchString(best.name):
 		return placed
 	case d.followsCustomer(p) != d.followsCustomer(best):

@@ -1,6 +1,7 @@
 package infer
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"unicode"
@@ -42,6 +43,30 @@ func (s *support) add(o origin) {
 
 // count does not add guests' groups to the owners, because a guest may be one of those owners.
 func (s support) count() int { return max(len(s.owners), len(s.groups)) }
+
+// signIns maps the sessions of an event log to their customers. It is nil for other tables.
+type signIns map[uint64]uint64
+
+func (m signIns) add(o origin) {
+	if m != nil && o.owner != 0 && o.group != 0 {
+		m[o.group] = o.owner
+	}
+}
+
+// count is like support.count. In an event log, where the groups are sessions, it counts each
+// customer once, including their events before sign-in, and each session of a guest once.
+func (m signIns) count(s support) int {
+	if m == nil {
+		return s.count()
+	}
+	visitors := slices.Clone(s.owners)
+	for _, session := range s.groups {
+		if id := cmp.Or(m[session], session); !slices.Contains(visitors, id) {
+			visitors = append(visitors, id)
+		}
+	}
+	return len(visitors)
+}
 
 // mayDisclose decides whether a value from rows may be listed in a schema or proposal that leaves
 // its owner. `codes` admits values that look like generated ids, as classes and items often do.

@@ -6,7 +6,7 @@
 // features (features.go). group.go and inherit.go find the rows that belong together, dates.go
 // chooses the time column, and choices.go and overrides.go let the caller decide. [FromFiles]
 // infers one schema, called a joint draft, for the files of several nodes (joint*.go). history.go
-// chooses the history features.
+// chooses the history features. recommender.go drafts purchase logs, and events*.go event logs.
 //
 // A schema is sent to every node, so a draft omits values that may be personal data (personal.go).
 // disclosure.go decides which values may leave their owner, and withhold.go applies it to drafts.
@@ -225,7 +225,9 @@ func (d *drafter) draft() (*Draft, error) {
 	if err := d.setLabelDelay(out.Schema); err != nil {
 		return nil, err
 	}
-	switch recommends := d.draftRecommender(label, out); {
+	switch recommends := label.event != itemRole && d.draftRecommender(label, out); {
+	case label.event == itemRole:
+		err = d.draftEvents(label, out)
 	case !recommends && d.choices.Baskets:
 		err = usererr.WithHint(fmt.Errorf("--baskets: column %s does not hold the names or ids of items",
 			label.name), "name the item column with --label COLUMN")
@@ -271,6 +273,10 @@ func (d *drafter) inferEachKind() error {
 	}
 	var ambiguities []error
 	for _, p := range d.columns {
+		if p.defineEventColumn() {
+			p.namesNodes = p == nodes
+			continue
+		}
 		if p.owner || p == nodes && d.joint && p.aboutPeople() {
 			p.namesNodes, p.column = p == nodes, schemas.Column{Name: p.name}
 			p.ignorePersonal(cmp.Or(p.personalValues(), "ids of people"))

@@ -28,7 +28,9 @@ func (c *collection) chooseGroup() error {
 	case None:
 		return nil
 	case "":
-		c.group = c.detectGroup()
+		if !c.events {
+			c.group = c.detectGroup()
+		}
 		return nil
 	default:
 		column := c.column(name)
@@ -208,8 +210,9 @@ func (d *drafter) groupColumn() *profile {
 	return nil
 }
 
-// ReplacesGroups reports whether a new table should set Schema.ReplaceGroups. A visit's events may
-// arrive in several files, so a file must not replace them.
+// ReplacesGroups reports whether a new table should set Schema.ReplaceGroups. If a classifier's
+// rows are grouped by visit, a visit may span several files, so a file must not replace it. An event
+// log has no group, and replaces nothing.
 func ReplacesGroups(s *schemas.Schema) bool {
 	k := schemas.GroupIndex(s)
 	return schemas.CanReplaceGroups(s) && (k < 0 || !coltype.Of(s.Columns[k].Name).Visit)

@@ -64,6 +64,9 @@ type collection struct {
 	described *[]Summary // see JointOptions.Summaries
 	inherited []string   // the names of the columns that inherit
 
+	events      bool   // whether the files are an event log
+	eventRemark string // says how to draft an event log, if the files may be one
+
 	guessesYes bool          // whether the caller has named no positive value
 	step       time.Duration // the step of the time series that setHistory found, or 0
 }
@@ -144,7 +147,7 @@ func (c *collection) draft() (*Draft, error) {
 	}
 	c.match()
 	for _, step := range []func() error{
-		c.checkNames, c.chooseGroup, c.inheritValues, c.markRoles, c.choosePeriods,
+		c.checkNames, c.chooseEventRoles, c.chooseGroup, c.inheritValues, c.markRoles, c.choosePeriods,
 	} {
 		if err := step(); err != nil {
 			return nil, err
@@ -159,6 +162,7 @@ func (c *collection) draft() (*Draft, error) {
 		return nil, err
 	}
 	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, unseen, out.Warnings)
+	out.Remarks = append(out.Remarks, named(c.eventRemark)...)
 	c.skipUndated(out.Schema)
 	c.markUnlabelled(out.Schema)
 	if len(c.files) == 1 {

@@ -163,7 +163,7 @@ type normalizer struct {
 
 func newNormalizer(s *sharedColumn, label bool) normalizer {
 	return normalizer{label: label, verbatim: s.derived, canonical: map[string]string{},
-		booleans: !s.every(isNumbers) && s.every((*profile).isBoolean)}
+		booleans: s.all.event == 0 && !s.every(isNumbers) && s.every((*profile).isBoolean)}
 }
 
 func isNumbers(p *profile) bool { return p.fits(schemas.Numeric) }
@@ -238,7 +238,7 @@ func (c *collection) inherit(s *sharedColumn, label bool) {
 		}
 	})
 	switch {
-	case label, all.owner, all.group, all.kind != "":
+	case label, all.owner, all.group, all.kind != "", all.event != 0:
 	case numbers != nil && words != nil && !s.every((*profile).isBoolean):
 		all.unusable = cmp.Or(all.unusable,
 			"the column contains numbers or dates in some files but text in others")
@@ -344,7 +344,8 @@ func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []stri
 		}
 		var without []string
 		for i, p := range s.in {
-			if p == nil || p.values == 0 {
+			mayBeEmpty := c.events && (schema.Columns[k].Owner || schema.Columns[k].Search)
+			if p == nil || p.values == 0 && !mayBeEmpty {
 				without = append(without, c.files[i].name)
 			}
 		}

@@ -133,9 +133,10 @@ func (c *collection) isComplete(s *sharedColumn) bool {
 //   - the date of a time series.
 //
 // The key of a purchase log never includes the item. A later order may list an item twice, and a
-// return must not replace its purchase.
+// return must not replace its purchase. An event log gets no key, which every posted event would
+// need.
 func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColumn) {
-	if all.rows < fewRows || all.rows < minKeyRows && !c.suggests {
+	if c.events || all.rows < fewRows || all.rows < minKeyRows && !c.suggests {
 		return nil
 	}
 	var ids, lines, things []*sharedColumn

@@ -101,7 +101,7 @@ func (p *profile) hasWord(word string) string {
 // value, because an import would reject that file. Without a guess, the label stays a category
 // column.
 func (c *collection) guessPositive(label *sharedColumn) string {
-	if !c.options.Assume || label.every((*profile).isBoolean) {
+	if !c.options.Assume || c.events || label.every((*profile).isBoolean) {
 		return ""
 	}
 	both := &profile{header: label.in[0].header, candidates: label.in[0].candidates,

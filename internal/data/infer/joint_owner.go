@@ -90,7 +90,7 @@ func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 func (c *collection) chooseOwner(all *drafter, out *Draft) *sharedColumn {
 	s := out.Schema
 	switch {
-	case slices.ContainsFunc(s.Columns, isOwner):
+	case c.events, slices.ContainsFunc(s.Columns, isOwner):
 		return nil
 	case c.choices.Owner != "":
 		return c.givenOwner()

@@ -52,13 +52,13 @@ func (d *drafter) convertLabel(p *profile) error {
 	if derived, err := d.deriveLabel(p); derived {
 		return err
 	}
-	if d.how.Positive == "" && d.options.Assume && !p.fits(schemas.Boolean) {
+	if d.how.Positive == "" && d.options.Assume && !p.fits(schemas.Boolean) && p.event == 0 {
 		d.how.Positive = p.positive()
 		if d.how.Positive != "" {
 			return d.convertLabel(p)
 		}
 	}
-	items := d.holdsItems(p) && d.isEventLog(p)
+	items := p.event == itemRole || d.holdsItems(p) && d.isInteractionLog(p)
 	if items && p.personal == unsharedValues && d.how.Positive == "" {
 		p.personal = "" // in a short log, most items have a single buyer
 	}
@@ -79,6 +79,9 @@ func (d *drafter) convertLabel(p *profile) error {
 
 // guessLabel returns the column that is most likely the label, or nil if there is no candidate.
 func (d *drafter) guessLabel() *profile {
+	if item := d.eventColumn(itemRole); item != nil {
+		return item
+	}
 	if d.choices.Baskets {
 		return d.itemColumn()
 	}

@@ -145,7 +145,7 @@ func (d *drafter) hashUnsharedColumns() {
 		return
 	}
 	lists := slices.DeleteFunc(slices.Clone(d.columns), func(p *profile) bool {
-		return p.column.Kind != schemas.Category || p.ignored != "" || p.public
+		return p.column.Kind != schemas.Category || p.ignored != "" || p.public || p.event != 0
 	})
 	counter := d.countSupport(d.person, lists)
 	for _, p := range lists {

@@ -14,7 +14,7 @@ import (
 // time, or neither customers nor receipts.
 func (d *drafter) checkBasketsChoice(item *profile) error {
 	switch {
-	case !d.choices.Baskets:
+	case !d.choices.Baskets, item.event == itemRole:
 	case d.customerColumn(item) == nil && d.receiptColumn(item) == nil:
 		return d.errNoColumnFor("customer or receipt", "--owner COLUMN or --group")
 	case d.orderColumn(item) == nil:

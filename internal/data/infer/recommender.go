@@ -89,16 +89,17 @@ func (d *drafter) itemColumn() *profile {
 			named = others[:1]
 		}
 	}
-	if len(named) == 0 || !d.choices.Baskets && !d.isEventLog(named[0]) {
+	if len(named) == 0 || !d.choices.Baskets && !d.isInteractionLog(named[0]) {
 		return nil
 	}
 	return named[0]
 }
 
-// isEventLog reports whether the file has a customer column and a column that orders the rows in
-// time, in addition to the given item column.
-func (d *drafter) isEventLog(item *profile) bool {
-	return cmp.Or(d.receiptColumn(item), d.customerColumn(item)) != nil && d.orderColumn(item) != nil
+// isInteractionLog reports whether the file has a customer column and a column that orders the
+// rows in time, in addition to the given item column.
+func (d *drafter) isInteractionLog(item *profile) bool {
+	return cmp.Or(d.receiptColumn(item), d.customerColumn(item)) != nil &&
+		d.orderColumn(item) != nil
 }
 
 // customerColumn returns the column that identifies who chose an item, or nil if there is none.
@@ -155,7 +156,7 @@ func (d *drafter) orderColumn(item *profile) *profile {
 // draftRecommender drafts a recommender schema. It returns false if the file is not an interaction
 // log or the label is not its item column.
 func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
-	if len(item.column.Categories) < 2 || !d.isEventLog(item) {
+	if len(item.column.Categories) < 2 || !d.isInteractionLog(item) {
 		d.suggestReceipts(item, out)
 		return false
 	}
@@ -170,27 +171,33 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	}
 	receipt, buyer := d.receiptColumn(item), "customer"
 	customer, when := cmp.Or(receipt, d.customerColumn(item)), d.orderColumn(item)
-	item.asItem()
-	if n := len(item.counts()) - len(item.column.Categories); n > 0 {
-		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(n), "item looks like personal data "+
-			"and is", "items look like personal data and are")+" not listed")
-	}
 	customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true,
 		Owner: true, Required: true}
 	if receipt != nil {
 		buyer, out.Remarks = receipt.name, append(out.Remarks, receipt.asReceipt())
 	}
-	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
 	if guests := customer.missing(d.rows); guests > 0 {
 		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(guests),
 			"row has no "+buyer+" and is", "rows have no "+buyer+" and are")+" skipped")
 	}
+	used := []*profile{item, customer, when}
+	d.takeLog(item, customer, when, append(used, d.purchaseColumns(used)...), out)
+	return true
+}
+
+// takeLog adds the item, the time, the used columns and the visitor's history to the schema, and
+// ignores the other columns.
+func (d *drafter) takeLog(item, visitor, when *profile, used []*profile, out *Draft) {
+	item.asItem()
+	if n := len(item.counts()) - len(item.column.Categories); n > 0 {
+		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(n), "item looks like personal data "+
+			"and is", "items look like personal data and are")+" not listed")
+	}
+	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
 	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+when.missing(d.rows))
 	out.Schema.Baskets = true
-	used := []*profile{item, customer, when}
-	used = append(used, d.purchaseColumns(used)...)
 	for _, p := range d.columns {
-		if slices.Contains(used, p) {
+		if p == when || slices.Contains(used, p) {
 			out.take(p)
 		} else {
 			out.ignore(Ignored{p.name,
@@ -199,6 +206,5 @@ func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
 	}
 	out.Schema.Columns = append(out.Schema.Columns,
 		schemas.Column{Name: d.unusedName("history"), Kind: schemas.Sequence, Length: historyLength,
-			Max: item.column.Max, Of: item.name, By: customer.name})
-	return true
+			Max: item.column.Max, Of: item.name, By: visitor.name})
 }

@@ -52,6 +52,13 @@ func countRows(
 	s *schemas.Schema, tallies []*tally, rows func(each func(schemas.Row)) error,
 ) (n int, err error) {
 	owner, group := slices.IndexFunc(s.Columns, isOwner), schemas.GroupIndex(s)
+	var signedIn signIns
+	if session := schemas.SessionColumn(s); session != nil {
+		group, signedIn = schemas.ColumnIndex(s, session.Name), signIns{}
+	}
+	for _, t := range tallies {
+		t.signIns = signedIn
+	}
 	places := schemas.Places(s)
 	err = rows(func(row schemas.Row) {
 		id := func(k int) uint64 {
@@ -60,7 +67,8 @@ func countRows(
 			}
 			return ^math.Float64bits(row[places[k]]) // 0 is a valid id
 		}
-		from := origin{id(owner), id(group)}.orRow(n, owner >= 0)
+		from := origin{id(owner), id(group)}.orRow(n, owner >= 0 || signedIn != nil)
+		signedIn.add(from)
 		for _, t := range tallies {
 			t.observe(row, from)
 		}
@@ -75,8 +83,9 @@ type tally struct {
 	column, place int
 	// first is the number that represents the column's first listed value in a row. Categories are
 	// numbered from 0, and ids from 1.
-	first float64
-	words []wordTally
+	first   float64
+	words   []wordTally
+	signIns signIns
 }
 
 type wordTally struct {
@@ -147,7 +156,8 @@ func (t *tally) shared(c *schemas.Column, label bool, minRows int) (words []stri
 	p, personal := t.inspect(c, label, useful)
 	for i, word := range c.Categories {
 		if w := t.words[i]; w.set || i == 0 ||
-			!personal && useful(w) && p.mayDisclose(word, w.count(), MinDraftOwners, label) {
+			!personal && useful(w) &&
+				p.mayDisclose(word, t.signIns.count(w.support), MinDraftOwners, label) {
 			words = append(words, word)
 		}
 	}

@@ -47,6 +47,9 @@ func (c *collection) summaries() (all []Summary) {
 				}
 			}
 		})
+		if c.holdsTerms(p) {
+			s.Examples, s.Counts = nil, nil
+		}
 		all = append(all, s)
 	}
 	return all

@@ -12,12 +12,16 @@ type supportCounter struct {
 	owner, group *profile // either may be nil
 	values       map[*profile]map[string]support
 	seed         maphash.Seed
+	signIns      signIns
 }
 
 // countSupport counts the values of the given columns in the recorded rows.
 func (d *drafter) countSupport(owner *profile, columns []*profile) *supportCounter {
 	c := &supportCounter{group: d.groupColumn(), values: map[*profile]map[string]support{},
 		seed: maphash.MakeSeed()}
+	if session := d.eventColumn(sessionRole); session != nil {
+		c.group, c.signIns = session, signIns{}
+	}
 	if owner != nil && owner.values > owner.nullWords {
 		c.owner = owner
 	}
@@ -63,26 +67,31 @@ func (c *supportCounter) add(row int, cell func(*profile) string) {
 		if p == nil || schemas.IsBlank(cell(p)) {
 			return 0
 		}
-		return maphash.String(c.seed, strings.ToLower(schemas.WithoutPoint(cell(p))))
+		return maphash.Comparable(c.seed,
+			[2]string{p.name, strings.ToLower(schemas.WithoutPoint(cell(p)))})
 	}
-	from := origin{hash(c.owner), hash(c.group)}.orRow(row, c.owner != nil)
+	from := origin{hash(c.owner), hash(c.group)}.orRow(row, c.owner != nil || c.signIns != nil)
+	c.signIns.add(from)
 	for p, values := range c.values {
 		value := schemas.WithoutPoint(cell(p))
-		if s := values[value]; s.count() < MinDraftOwners {
+		if s := values[value]; s.count() < MinDraftOwners ||
+			c.signIns != nil && len(s.owners) < MinDraftOwners { // its guests may still sign in
 			s.add(from)
 			values[strings.Clone(value)] = s
 		}
 	}
 }
 
-// count returns a value's support, up to MinDraftOwners.
+// count returns a value's support, which is exact only below MinDraftOwners.
 func (c *supportCounter) count(p *profile, value string) int {
-	return c.values[p][schemas.WithoutPoint(value)].count()
+	return c.signIns.count(c.values[p][schemas.WithoutPoint(value)])
 }
 
 // unit names what the counter counts.
 func (c *supportCounter) unit() string {
 	switch {
+	case c.signIns != nil:
+		return "visitors"
 	case c.owner != nil:
 		return "customers"
 	case c.group != nil:

@@ -20,6 +20,7 @@ type Table struct {
 	Values  []Value  `json:"label_values,omitempty"` // most frequent first
 
 	drafted bool // false if the user wrote the schema
+	events  bool // whether the schema is that of an event log
 }
 
 // Role says what a schema does with a column.
@@ -31,6 +32,9 @@ const (
 	Key       Role = "key"
 	Group     Role = "group"
 	Customer  Role = "customer"
+	Session   Role = "session"
+	Event     Role = "event"
+	Search    Role = "search"
 	History   Role = "history"
 	Quantity  Role = "quantity"
 	Cancelled Role = "cancelled"
@@ -39,7 +43,8 @@ const (
 )
 
 // roles lists the roles in the order of the table.
-var roles = []Role{Label, Time, Key, Group, Customer, History, Quantity, Cancelled, Input, LeftOut}
+var roles = []Role{Label, Time, Key, Group, Customer, Session, Event, Search, History, Quantity,
+	Cancelled, Input, LeftOut}
 
 // Column is one line of the table.
 type Column struct {
@@ -73,7 +78,7 @@ func rank(a, b Column) int {
 // that names the label's true value.
 func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
 	s := d.Schema
-	t := &Table{Label: s.Label, drafted: files != nil}
+	t := &Table{Label: s.Label, drafted: files != nil, events: schemas.IsEventLog(s)}
 	if files == nil {
 		files = declared(s)
 	}
@@ -87,7 +92,7 @@ func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
 		} else {
 			c.describeIgnored(d)
 		}
-		if own.Name == s.Label {
+		if own.Name == s.Label && !schemas.IsEventLog(s) { // an event without an item is not pending
 			t.Values = labelValues(s.LabelColumn(), own, d.Rows, positive)
 		}
 		t.Columns = append(t.Columns, c)
@@ -114,7 +119,8 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 	label := own.Name == s.Label
 	has := map[Role]bool{Label: label, Time: own.Kind == schemas.Time, Key: own.Key, Group: own.Group,
 		Customer: own.Owner, History: hasHistory(s, own.Name), Quantity: own.Quantity,
-		Cancelled: own.Cancelled, Input: own.Feature() && !label}
+		Cancelled: own.Cancelled, Session: own.Session, Event: own.Event, Search: own.Search,
+		Input: own.Feature() && !label}
 	has[LeftOut] = !slices.ContainsFunc(roles, func(r Role) bool { return has[r] })
 	c.Roles = slices.DeleteFunc(slices.Clone(roles), func(r Role) bool { return !has[r] })
 	var details []string
@@ -143,6 +149,8 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 			func(status string) bool { return schemas.IsOneOf(own, status) })
 		add(len(bought) > 0, fmt.Sprintf("purchases: %.200s", schemas.QuotedList(bought)))
 	}
+	add(own.Event, fmt.Sprintf("purchases: %.200s", schemas.QuotedList(own.Purchase)))
+	add(own.Search, "its words stay on the node")
 	add(own.Open && has[Input], "other values count as missing")
 	add(own.Remarks, "remarks are missing values")
 	add(own.Inherit, "inherited")

@@ -54,6 +54,11 @@ func (t *Table) Print(w io.Writer) error {
 	if err := columns.Print(w, ""); err != nil || !t.drafted {
 		return err
 	}
+	if t.events {
+		_, err := fmt.Fprint(w, "To correct the table, use --label, --time, --owner, --session, --event "+
+			"or --search.\n\n")
+		return err
+	}
 	_, err := fmt.Fprint(w, "SCORE is the share of the label's variation that a column explains alone.\n"+
 		"To correct the table, use --ignore, --keep, --kind, --time, --key, --group, --inherit or "+
 		"--owner.\n\n")

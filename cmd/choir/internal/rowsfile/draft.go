@@ -187,7 +187,9 @@ func (w *draftWriter) schema(d *infer.Draft) {
 		w.line("history: ", s.History, "each node computes inputs from the earlier rows of these "+
 			"entities; see docs/how-to/history.md")
 	}
-	if s.Baskets {
+	if schemas.IsEventLog(s) {
+		w.line("baskets: ", true, "each row is an event of a visitor, and the label is its item")
+	} else if s.Baskets {
 		w.line("baskets: ", true, "the rows of one order, or of one customer and time, form a basket")
 	}
 	if s.Grow {
@@ -208,7 +210,10 @@ func (w *draftWriter) schema(d *infer.Draft) {
 		w.line("logPredictions: ", true, "keep each key's first prediction and its inputs on the node, "+
 			"to score it against the outcome")
 	}
-	if s.ReplaceGroups {
+	if s.ReplaceGroups && schemas.IsEventLog(s) {
+		w.line("replaceGroups: ", true, "a file adds only the events that are not stored yet, so "+
+			"exports may overlap")
+	} else if s.ReplaceGroups {
 		w.line("replaceGroups: ", true, "a file replaces the stored rows of its groups, so exports may "+
 			"overlap")
 	}

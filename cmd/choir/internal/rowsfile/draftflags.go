@@ -22,6 +22,9 @@ type DraftFlags struct {
 	Inherit    []string `help:"A column whose empty cells take the value from the first row of their group, or none. Can be repeated. Default: inferred." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Owner      string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred." placeholder:"COLUMN" group:"Columns:"`
 	Baskets    bool     `help:"Treat the rows as a purchase log for a recommender. --label is the item, and --owner is the customer. Without customers, --group is the receipt. Default: inferred." group:"Label and time:"`
+	Session    string   `help:"The column that identifies a visit, or none. It makes the rows an event log, in which guests need no customer ID. Default: inferred." placeholder:"COLUMN" group:"Event logs:"`
+	Event      string   `help:"The column that says what the visitor did, or none. List the values that mean a purchase, as in action=buy,order. Default: inferred." placeholder:"COLUMN[=VALUE,...]" group:"Event logs:"`
+	Search     string   `help:"The column with search terms, or none. Their words stay on the node. Default: inferred." placeholder:"COLUMN" group:"Event logs:"`
 	History    []string `help:"The entities whose earlier rows become inputs, such as customer,store+item,node, or none. Their ids stay on the node. Default: inferred for forecasts and with --label-delay." placeholder:"ENTITY" group:"Columns:"`
 	Horizon    string   `help:"How far ahead to forecast time series: a number of steps, or a duration such as 7d. Default: one step in choir try and in a replay." placeholder:"N" group:"Label and time:"`
 
@@ -52,7 +55,7 @@ func (from SchemaSource) refuseDraftFlags() error {
 		return nil
 	}
 	return usererr.Usage("--filled, --since, --time, --label-delay, --ignore, --keep, --key, --group, "+
-		"--inherit, --history, --horizon, --public-values, --pending, --kind and --baskets change a "+
-		"drafted schema, but not one that you supply",
+		"--inherit, --history, --horizon, --public-values, --pending, --kind, --baskets, --session, "+
+		"--event and --search change a drafted schema, but not one that you supply",
 		"make the change in the schema file, or omit --schema")
 }

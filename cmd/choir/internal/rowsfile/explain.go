@@ -52,6 +52,15 @@ func commentChoices(d *infer.Draft, guessed string) {
 	} else if k >= 0 {
 		comment(s.Columns[k].Name, "rows with the same value share their split")
 	}
+	if c := schemas.SessionColumn(s); c != nil {
+		comment(c.Name, "identifies a visitor, even without a customer id")
+	}
+	if c := schemas.EventColumn(s); c != nil {
+		comment(c.Name, "purchase lists the values that mean a purchase; each node learns the others")
+	}
+	if c := schemas.SearchColumn(s); c != nil {
+		comment(c.Name, "stored as hashed words, which stay on the node")
+	}
 	if keys := schemas.NewKeys(s); keys != nil {
 		comment(keys.Columns()[0],
 			"a later row with the same key replaces the stored one, so exports may overlap")
@@ -80,11 +89,12 @@ func (from SchemaSource) printGaps(t *cli.Terminal, d *infer.Draft) {
 	case !schemas.MergesFiles(s) && from.Key == nil:
 		notes = append(notes, "the schema has no key, so later exports must not overlap; choose one "+
 			"with --key")
-	case !updates && from.Key == nil:
+	case !updates && from.Key == nil && !schemas.IsEventLog(s):
 		notes = append(notes, "the schema has no key, so equal rows of different files count as one; "+
 			"choose one with --key")
 	}
-	if ownerNames(s) == nil && from.Owner != infer.None && !s.NoCustomers {
+	if ownerNames(s) == nil && from.Owner != infer.None && !s.NoCustomers &&
+		schemas.SessionColumn(s) == nil {
 		notes = append(notes, "the schema has no owner column, so a customer's rows cannot be erased; "+
 			"choose one with --owner")
 	}

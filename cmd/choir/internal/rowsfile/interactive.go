@@ -70,7 +70,8 @@ func (from *SchemaSource) field(flag string) any {
 		"dates": &from.Flags.Dates, "pending": &from.Pending, "filled": &from.Filled,
 		"since": &from.Since, "baskets": &from.Baskets, "time": &from.Time, "key": &from.Key,
 		"group": &from.Group, "owner": &from.Owner, "keep": &from.Keep, "ignore": &from.Ignore,
-		"kind": &from.Kind, "public-values": &from.PublicValues}[flag]
+		"kind": &from.Kind, "public-values": &from.PublicValues, "session": &from.Session,
+		"event": &from.Event, "search": &from.Search}[flag]
 }
 
 func (from *SchemaSource) has(flag string) bool {

@@ -19,6 +19,8 @@ func withoutDerived(c schemas.Column) schemas.Column {
 		c.Min, c.Max = 0, 0
 	case c.Kind == schemas.Key:
 		c.Kind = ""
+	case c.Search:
+		c.Kind, c.Length, c.Buckets, c.Words = "", 0, 0, 0
 	case c.Quantity && c.Min == -schemas.MaxQuantity && c.Max == schemas.MaxQuantity:
 		c.Min, c.Max = 0, 0
 	case c.Hashed && c.Owner:
@@ -68,6 +70,12 @@ func ColumnValues(c *schemas.Column) string {
 		plain := *c
 		plain.Inherit = false
 		return strings.TrimPrefix(ColumnValues(&plain)+"; inherited within the group", "; ")
+	case c.Session:
+		return "text that identifies the session"
+	case c.Event:
+		return strings.Join(c.Categories, " ") + "; purchases: " + schemas.QuotedList(c.Purchase)
+	case c.Search:
+		return "search terms, stored as hashed words"
 	case c.Entity && !c.Key && !c.Group:
 		return "text that identifies an entity with a history"
 	case c.Group && c.Kind == schemas.Key && !c.Key:

@@ -1,0 +1,120 @@
+package infer
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/infer/coltype"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
+)
+
+// An event log has one row for each action of a visitor, such as a view, a search or a purchase.
+// events_roles.go gives its columns their roles, and this file drafts its schema.
+
+// eventColumn returns the column that has a role in an event log, or nil.
+func (d *drafter) eventColumn(role eventRole) *profile {
+	if at := slices.IndexFunc(d.columns, func(p *profile) bool { return p.event == role }); at >= 0 {
+		return d.columns[at]
+	}
+	return nil
+}
+
+// defineEventColumn defines a session, event or search column. It returns false for other columns.
+func (p *profile) defineEventColumn() bool {
+	switch p.event {
+	case sessionRole:
+		p.column = schemas.Column{Name: p.name, Session: true}
+	case kindRole:
+		p.column = schemas.Column{Name: p.name, Kind: schemas.Category, Event: true,
+			Categories: slices.SortedFunc(maps.Keys(p.counts()), compareNatural)}
+	case searchRole:
+		p.column = schemas.Column{Name: p.name, Search: true}
+	default:
+		return false
+	}
+	return true
+}
+
+// visitorColumn returns the customer column of an event log, or nil. It may be empty so far.
+func (d *drafter) visitorColumn() *profile {
+	if d.choices.Owner != "" {
+		return d.givenOwner()
+	}
+	found := slices.DeleteFunc(d.customerColumns(),
+		func(p *profile) bool { return p.event != 0 || coltype.SearchTerm(p.name) })
+	if len(found) > 0 {
+		return d.likeliestCustomer(found)
+	}
+	return d.lastColumn(func(p *profile) bool {
+		return p.event == 0 && !p.header.Staff && !p.header.Contact && !p.header.Name &&
+			!coltype.SearchTerm(p.name) && p.namesPeople() &&
+			(p.header.ID || p.personal != "" || d.eventColumn(sessionRole) == nil)
+	})
+}
+
+// draftEvents drafts the schema of an event log.
+func (d *drafter) draftEvents(item *profile, out *Draft) error {
+	session, kind := d.eventColumn(sessionRole), d.eventColumn(kindRole)
+	customer, when := d.visitorColumn(), d.orderColumn(item)
+	switch {
+	case when == nil:
+		return errNoEventColumn(d.name, "time", "--time")
+	case session == nil && customer == nil:
+		return errNoEventColumn(d.name, "session or customer", "--session COLUMN or --owner")
+	case len(item.column.Categories) < 2:
+		return errNoEventColumn(d.name, "item", "--label")
+	}
+	item.column.Required = d.eventColumn(searchRole) == nil
+	if customer != nil {
+		customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true,
+			Owner: true, Required: session == nil}
+	}
+	if session == nil && customer.missing(d.rows) > 0 {
+		out.Remarks = append(out.Remarks, format.Plural(fmt.Sprint(customer.missing(d.rows)),
+			"row has no customer and is", "rows have no customer and are")+" skipped; if a column "+
+			"identifies the visits of guests, name it with --session COLUMN")
+	}
+	if kind != nil {
+		d.choosePurchases(kind, out)
+	}
+	used := slices.DeleteFunc(slices.Clone(d.columns),
+		func(p *profile) bool { return p.event == 0 && p != customer })
+	d.takeLog(item, cmp.Or(session, customer), when, used, out)
+	return nil
+}
+
+// choosePurchases sets the kinds of events that mean a purchase.
+func (d *drafter) choosePurchases(kind *profile, out *Draft) {
+	c := &kind.column
+	_, c.Purchase = d.choices.cutEvent()
+	for _, value := range c.Purchase {
+		if !schemas.Lists(c.Categories, value) {
+			out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: no row has the --event value %q",
+				kind.name, value))
+		}
+	}
+	if c.Purchase == nil {
+		c.Purchase = slices.DeleteFunc(slices.Clone(c.Categories),
+			func(value string) bool { return !coltype.Purchase(value) })
+	}
+	if len(c.Purchase) > 0 {
+		return
+	}
+	c.Purchase = []string{"purchase"}
+	if len(c.Categories) > 1 {
+		out.Remarks = append(out.Remarks, fmt.Sprintf("no value of column %s is recognised as a "+
+			"purchase; if one is, name it with %s", kind.name,
+			dialects.FlagText("event", kind.name+"=VALUE")))
+	}
+}
+
+// holdsTerms reports whether the column may hold search terms of an event log, which no message
+// may quote.
+func (c *collection) holdsTerms(p *profile) bool {
+	likely, certain := coltype.Search(p.name)
+	return p.event == searchRole || c.events && likely || c.eventRemark != "" && certain
+}
