@@ -88,7 +88,10 @@ func (l *letterCounts) add(text string) {
 	}
 }
 
-func hashesText(c schemas.Column) bool { return c.Kind == schemas.Text && c.Encoder == "" }
+// isTextInput reports whether a model reads the column as a text, which a search term is not.
+func isTextInput(c schemas.Column) bool { return c.Kind == schemas.Text && !c.Search }
+
+func hashesText(c schemas.Column) bool { return isTextInput(c) && c.Encoder == "" }
 
 // errNoText is returned if --encoder is set but the schema has no text column.
 var errNoText = usererr.WithHint(
@@ -106,7 +109,7 @@ func setEncoder(t *cli.Terminal, s *schemas.Schema, name string) error {
 	}
 	var texts []string
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Kind == schemas.Text {
+		if c := &s.Columns[i]; isTextInput(*c) {
 			c.Encoder, texts = name, append(texts, c.Name)
 			c.Length, c.Buckets, c.Words, c.Characters = 0, 0, 0, 0
 		}
@@ -141,7 +144,7 @@ func (from SchemaSource) moveEncoders(
 	texts := 0
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if c.Kind != schemas.Text {
+		if !isTextInput(*c) {
 			continue
 		}
 		texts++
