@@ -119,6 +119,9 @@ type Config struct {
 	// Keep is the retention period of rows. It must be at least an hour, or 0 to keep rows forever.
 	// Deps.KeepTables overrides it for individual tables.
 	Keep time.Duration
+	// KeepGuests is the retention period of events that name no customer, counted from their
+	// arrival. It must be at least an hour, or 0 to apply only Keep to them. The default is 90 days.
+	KeepGuests time.Duration
 
 	// Erasures sets the delay and the daily limit that apply to privacy officers' erasure orders.
 	Erasures ErasureConfig
@@ -132,7 +135,8 @@ type Config struct {
 
 // DefaultConfig returns the configuration of a node without a prediction server.
 func DefaultConfig() Config {
-	return Config{Variant: "int8", Poll: 20 * time.Second, Control: true, Alone: true}
+	return Config{Variant: "int8", Poll: 20 * time.Second, Control: true, Alone: true,
+		KeepGuests: 90 * 24 * time.Hour}
 }
 
 // namePattern matches the names that are valid in certificates and in the federation's records.
@@ -184,6 +188,9 @@ func (c Config) check() error {
 	}
 	if c.Keep != 0 && c.Keep < store.MinKeep {
 		return setting.Errorf("Keep", " is %v; expected at least 1h, such as 90d", c.Keep)
+	}
+	if c.KeepGuests != 0 && c.KeepGuests < store.MinKeep {
+		return setting.Errorf("KeepGuests", " is %v; expected at least 1h, such as 90d", c.KeepGuests)
 	}
 	if !slices.Contains([]string{"", "none", exactQueries}, c.Queries) {
 		return setting.Errorf("Queries", " is %.40q; expected exact or none", c.Queries)

@@ -53,7 +53,8 @@ func (n *Node) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, 
 }
 
 // ShowOwner returns the data that the node holds about a row owner, such as a customer: the owner's
-// rows in all tables that have an owner column, and the owner's cached predictions.
+// rows in all tables that have an owner column, and the owner's cached predictions. It includes the
+// guest events in the owner's sessions. The id "session:ID" names the guest of one session.
 func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 	o, err := n.eraser.Show(ctx, id)
 	if err != nil {

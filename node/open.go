@@ -280,8 +280,8 @@ func (n *Node) openErasure(dataKey *seal.Box, machine func() time.Time) error {
 	n.orders.Refetch(n.erasures.Has)
 	n.erasures.Incomplete.Store(n.orders.Behind() != nil)
 	n.orders.CaughtUp = n.erasures.Complete
-	return n.tables.SetKeep(store.Keep{All: n.cfg.Keep, Tables: n.deps.KeepTables, Now: n.deps.Now,
-		Machine: machine})
+	return n.tables.SetKeep(store.Keep{All: n.cfg.Keep, Tables: n.deps.KeepTables,
+		Guests: n.cfg.KeepGuests, Now: n.deps.Now, Machine: machine})
 }
 
 // openMonitoring opens the ports for health and metrics.

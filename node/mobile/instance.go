@@ -108,7 +108,8 @@ func (s settings) openUnenrolled() (*instance, error) {
 		Rand: deps.Rand, Tables: tables, Metrics: inference.NewMetrics(prometheus.NewRegistry()),
 		NeedKeys: policy.Rules(s.Policy).NeedsKeys()})
 	err = errors.Join(err, erasure.FinishWipe(s.Dir, key, tables, deps.Log),
-		tables.SetKeep(store.Keep{All: s.config().Keep, Now: deps.Now, Machine: deps.Now}))
+		tables.SetKeep(store.Keep{All: s.config().Keep, Guests: s.config().KeepGuests,
+			Now: deps.Now, Machine: deps.Now}))
 	if err != nil {
 		return nil, errors.Join(err, tables.Close())
 	}

@@ -20,8 +20,9 @@ func (t *Tables) node() retention.Node {
 }
 
 // FindOwner searches all tables for the rows of the customer with the given id, including hidden
-// rows. The result includes the rows' contents only if `values` is true. The result also lists data
-// that could not be searched, such as damaged rows.
+// rows and the guest events in the customer's sessions. The id "session:ID" finds the guest events
+// of one session. The result includes the rows' contents only if `values` is true. The result also
+// lists data that could not be searched, such as damaged rows.
 func (t *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	return t.node().FindOwner(ctx, id, values)
 }

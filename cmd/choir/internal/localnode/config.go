@@ -90,6 +90,9 @@ type File struct {
 	Keep time.Duration `yaml:"keep"`
 	// retention periods for individual tables, by table name; overrides keep
 	KeepTables map[string]time.Duration `yaml:"keep_tables"`
+	// retention period for events that name no customer, counted from their arrival, at least 1h; 0s
+	// applies only keep and keep_tables to them
+	KeepGuests time.Duration `yaml:"keep_guests"`
 	// safeguards against mistaken erasure orders; see docs/how-to/retention.md
 	Erasures node.ErasureConfig `yaml:"erasures"`
 	// requirements that a job must meet for the node to participate; see
@@ -114,7 +117,7 @@ func (f File) Path() string { return f.path }
 // resolved against its directory. If path is empty, ReadConfig returns the defaults.
 func ReadConfig(path string) (File, error) {
 	d := node.DefaultConfig()
-	f := File{HTTP: "127.0.0.1:8080", Variant: d.Variant, Poll: d.Poll,
+	f := File{HTTP: "127.0.0.1:8080", Variant: d.Variant, Poll: d.Poll, KeepGuests: d.KeepGuests,
 		LogKeys: daemon.DefaultLog, UnsealKeys: daemon.DefaultUnseal, path: path}
 	if path != "" {
 		if err := yamlfile.Read(path, &f); err != nil {
@@ -221,7 +224,7 @@ func (f File) Config() node.Config {
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
 	c.Personalise, c.Report = f.Personalise, f.Report
 	c.Queries, c.RequireToken = f.Queries, f.RequireToken
-	c.Models, c.Keep = strings.Join(f.Models, ","), f.Keep
+	c.Models, c.Keep, c.KeepGuests = strings.Join(f.Models, ","), f.Keep, f.KeepGuests
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
 	c.Memory, c.RoundRows, c.Erasures = f.Memory, f.RoundRows, f.Erasures
 	c.Metrics, c.Policy, c.Bandwidth = scrape.Config(f.Metrics), f.Policy, f.Bandwidth

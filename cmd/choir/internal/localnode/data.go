@@ -121,8 +121,8 @@ func openStore(t *cli.Terminal, file File) (h Data, done func() error, err error
 		defer undo()
 		return tables.Close()
 	}
-	err = tables.SetKeep(store.Keep{All: file.Keep, Tables: file.KeepTables, Now: clock.Now,
-		Machine: clock.Now})
+	err = tables.SetKeep(store.Keep{All: file.Keep, Tables: file.KeepTables, Guests: file.KeepGuests,
+		Now: clock.Now, Machine: clock.Now})
 	if err != nil {
 		return nil, nil, errors.Join(err, done())
 	}

@@ -3,6 +3,7 @@ package view
 import (
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"choir.example/internal/present/format"
@@ -16,7 +17,35 @@ func PrintHiddenRows(w io.Writer, all []store.Expiry) {
 	for _, e := range all {
 		if e.Why != "" {
 			fmt.Fprintf(w, "table %s has %s from before %s, hidden but not yet destroyed: %s\n", e.Table,
-				format.Count(e.Hidden, "expired row"), e.Before.Format(time.RFC3339), e.Why)
+				format.Count(e.Hidden, "expired row"), ExpiredBefore(e), e.Why)
+		}
+	}
+}
+
+// ExpiredBefore returns the times before which a table's rows have expired.
+func ExpiredBefore(e store.Expiry) string {
+	var times []string
+	if !e.Before.IsZero() {
+		times = append(times, e.Before.Format(time.RFC3339))
+	}
+	if !e.GuestsBefore.IsZero() {
+		times = append(times, e.GuestsBefore.Format(time.RFC3339)+" (guests, by arrival)")
+	}
+	return strings.Join(times, " or ")
+}
+
+// PrintGuestRetention prints how long each event log keeps its guests' events. This is the only
+// retention period that applies without being configured.
+func PrintGuestRetention(w io.Writer, all []store.Expiry) {
+	const day = 24 * 60 * 60
+	for _, e := range all {
+		period := format.ShortDurations((time.Duration(e.GuestSeconds) * time.Second).String())
+		if e.GuestSeconds%day == 0 {
+			period = format.Count(e.GuestSeconds/day, "day")
+		}
+		if e.GuestSeconds > 0 {
+			fmt.Fprintf(w, "table %s: guests' events expire %s after they arrive (keep_guests)\n",
+				e.Table, period)
 		}
 	}
 }

@@ -75,11 +75,17 @@ func (t Times) timing(row schemas.Row, arrived int64, claimed Timing) (int64, Ti
 // is plausible, and otherwise the row's arrival time. If the node's clock was not set when the row
 // arrived, `since` is used as the arrival time.
 func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
-	if arrived < earliest {
-		arrived = since
-	}
+	arrived = Arrival(arrived, since)
 	if at, ok := t.Of(row, arrived); ok {
 		return at
+	}
+	return arrived
+}
+
+// Arrival returns a row's arrival time, or `since` if the node's clock was not set at that time.
+func Arrival(arrived, since int64) int64 {
+	if arrived < earliest {
+		return since
 	}
 	return arrived
 }

@@ -99,6 +99,8 @@ const HoldTime = 7 * day
 type Hold struct {
 	Cutoff int64 `json:"cutoff"` // rows older than this time had expired when the delay started
 	Waited int64 `json:"waited"` // seconds for which the node has run since the delay started
+	// Guests is the retention period of guests' events when the delay started, in seconds.
+	Guests int64 `json:"guests,omitempty"`
 }
 
 // Release determines which expired rows of a table may be destroyed. Rows older than `cutoff` have

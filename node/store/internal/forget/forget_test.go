@@ -121,7 +121,7 @@ func TestOneIDFindsAllKindsOfOwnerColumns(t *testing.T) {
 		{schemas.Column{Min: 1, Max: 1000}, []float64{77}, []float64{78, 770}},
 		{schemas.Column{Categories: []string{"7", "77.0", "u77"}}, []float64{2}, []float64{1, 3}},
 	} {
-		owners := OwnersOf(schemaWith(c.column))
+		owners := VisitorsOf(schemaWith(c.column))
 		for _, id := range []string{"77", " 77.0", "77.00"} {
 			for i, x := range append(append(c.his, c.other...), math.NaN()) {
 				if got := owners.Has(schemas.Row{x, 0, 0}, named(t, id)); got != (i < len(c.his)) {

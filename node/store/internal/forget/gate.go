@@ -8,8 +8,8 @@ import (
 
 // Matcher finds the tombstones that apply to rows of a schema. It is not safe for concurrent use.
 type Matcher struct {
-	owners Owners
-	times  Times
+	visitors Visitors
+	times    Times
 	// sets holds the tombstones, grouped by HMAC secret. It is empty if no owner can match.
 	sets []markedSet
 	all  *Tombstone // applies to every row; nil unless the whole device was erased
@@ -22,11 +22,11 @@ type markedSet struct {
 
 // NewMatcher returns a Matcher that checks rows of the schema s against ts.
 func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
-	m := &Matcher{owners: OwnersOf(s), times: TimesOf(s)}
+	m := &Matcher{visitors: VisitorsOf(s), times: TimesOf(s)}
 	if t, ok := ts.Find(Person{everyone}); ok {
 		m.all = &t
 	}
-	if len(m.owners) == 0 {
+	if !m.visitors.Searchable() {
 		return m
 	}
 	for key, stones := range ts {
@@ -44,15 +44,15 @@ func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
 // the schema.
 func (m *Matcher) Idle() bool { return len(m.sets) == 0 && m.all == nil }
 
-// of iterates over the tombstones of a row's owners. It skips tombstones in the state Lifted, which
-// no longer block any rows.
+// of iterates over the tombstones of a row's owners, or of a guest's session. It skips tombstones
+// in the state Lifted, which no longer block any rows.
 func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	return func(yield func(Tombstone) bool) {
 		if m.all != nil && !yield(*m.all) {
 			return
 		}
 		for _, set := range m.sets {
-			for hash := range m.owners.of(row) {
+			for hash := range m.visitors.of(row) {
 				if t, has := set.stones[set.marks.of(hash)]; has && t.State != Lifted && !yield(t) {
 					return
 				}

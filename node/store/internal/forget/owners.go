@@ -23,14 +23,29 @@ import (
 // Person identifies a row owner (a customer) in any table. It lists every value that an owner
 // column could store for the owner's id. The same id can be written in several ways, such as 77 and
 // 77.0, so the list has the hash of each form. If the id is an integer, the list also has an entry
-// that matches numeric owner columns (see the `numbered` function).
+// that matches numeric owner columns (see the `numbered` function). A Person may also list sessions
+// (see Visitors). The list is sorted.
 type Person []float64
+
+// With returns the union of two lists.
+func (p Person) With(other Person) Person {
+	all := slices.Concat(p, other)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Has reports whether the list contains a value.
+func (p Person) Has(value float64) bool {
+	_, found := slices.BinarySearch(p, value)
+	return found
+}
 
 // wholeNumber matches an integer such as 77. It also matches 77.0, because pandas writes integers
 // in that form if their column has missing values.
 var wholeNumber = regexp.MustCompile(`^(-?\d+)(\.0+)?$`)
 
-// Named returns the Person with the given id. Its error never contains the id.
+// Named returns the Person with the given id. An id that starts with schemas.SessionPrefix names a
+// session, as well as any customer whose id is spelt that way. The error never contains the id.
 func Named(id string) (Person, error) {
 	if id = strings.TrimSpace(id); id == "" {
 		return nil, errors.New("the customer id is empty")
@@ -41,6 +56,9 @@ func Named(id string) (Person, error) {
 		if n, err := strconv.ParseUint(m[1], 10, 32); err == nil {
 			who = append(who, numbered(float64(n)))
 		}
+	}
+	if hash, ok := schemas.HashSession(id); ok {
+		who = append(who, sessionValue(hash))
 	}
 	slices.Sort(who)
 	return slices.Compact(who), nil
@@ -110,16 +128,6 @@ func (o Owners) of(row schemas.Row) iter.Seq[float64] {
 			}
 		}
 	}
-}
-
-// Has reports whether a row belongs to the given person.
-func (o Owners) Has(row schemas.Row, who Person) bool {
-	for hash := range o.of(row) {
-		if slices.Contains(who, hash) {
-			return true
-		}
-	}
-	return false
 }
 
 // Lacks reports whether the row may belong to a customer who is not recorded in it. This is true if

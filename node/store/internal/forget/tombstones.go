@@ -77,7 +77,7 @@ func newMarker(s secret) *marker { return &marker{mac: hmac.New(sha256.New, s[:]
 
 func (m *marker) of(hash float64) mark {
 	m.mac.Reset()
-	m.mac.Write(binary.BigEndian.AppendUint64(m.buf[:0], uint64(hash)))
+	m.mac.Write(binary.BigEndian.AppendUint64(m.buf[:0], uint64(int64(hash))))
 	return mark(m.mac.Sum(m.buf[:0]))
 }
 

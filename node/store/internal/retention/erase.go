@@ -20,13 +20,13 @@ import (
 //
 // The last two steps are idempotent, and OpenTables repeats them while an erasure is unfinished.
 
-// OrderErasure starts an erasure by storing the tombstone for a row owner. The argument must be a
-// result of FindOwner.
+// OrderErasure starts an erasure by storing the tombstones for a row owner and the owner's sessions.
+// The argument must be a result of FindOwner.
 func (n Node) OrderErasure(o *Owned) error {
 	if o.who == nil {
 		return errors.New("the row owner was not returned by FindOwner")
 	}
-	return n.Policy.OrderErasure(o.who, o.latest)
+	return n.Policy.OrderErasure(o.covered, o.latest)
 }
 
 // TombstoneOf returns the current tombstone of a row owner, or nil if there is none.
@@ -34,10 +34,14 @@ func (n Node) TombstoneOf(o *Owned) *Tombstone { return n.tombstoneOf(o.who) }
 
 // FinishErasures hides and destroys the rows of unfinished erasures.
 func (n Node) FinishErasures(ctx context.Context, orders forget.Tombstones) error {
+	orders, err := n.orderMissedSessions(ctx, orders)
 	// Hide the rows first, then destroy them. An error from hiding is not reported, because
 	// destroying the rows either succeeds anyway or reports the cause itself.
 	hidden := n.hideOrdered(ctx, orders) == nil
-	if err := n.destroyOrdered(ctx, orders, hidden); err != nil {
+	if err == nil {
+		err = n.destroyOrdered(ctx, orders, hidden)
+	}
+	if err != nil {
 		return fmt.Errorf("the erasure is recorded but not finished; the node retries at startup and "+
 			"every hour: %w", err)
 	}
@@ -72,7 +76,7 @@ func (n Node) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidd
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Finish(orders) })
 }
 
-// withOrdered calls f for each table that has an owner column. It passes f a predicate that matches
+// withOrdered calls f for each table that can be searched. It passes f a predicate that matches
 // the rows of the customers named in the erasure orders.
 func (n Node) withOrdered(
 	ctx context.Context, orders forget.Tombstones, f func(*table.RowPass, table.Predicate) error,
@@ -83,11 +87,11 @@ func (n Node) withOrdered(
 	})
 }
 
-// passOwned calls f for each table with an owner column. It continues after an error.
+// passOwned calls f for each table with an owner or session column. It continues after an error.
 func (n Node) passOwned(ctx context.Context, f func(*table.RowPass) error) error {
 	tables, failed := n.open()
 	for _, t := range tables {
-		if len(forget.OwnersOf(t.Schema())) == 0 {
+		if !forget.VisitorsOf(t.Schema()).Searchable() {
 			continue
 		}
 		if err := t.Pass(ctx, f); err != nil {
@@ -123,12 +127,13 @@ func (n Node) Lift(id string, earlier bool) (*Tombstone, error) {
 	return n.tombstoneOf(who), err
 }
 
-// EraseOwnerless destroys the rows that have no row owner, in tables with an owner column.
+// EraseOwnerless destroys the rows that have neither a row owner nor a session, in tables that can
+// be searched.
 func (n Node) EraseOwnerless(ctx context.Context) error {
 	return n.passOwned(ctx, func(pass *table.RowPass) error {
-		owners := forget.OwnersOf(pass.Schema())
+		visitors := forget.VisitorsOf(pass.Schema())
 		_, err := pass.DestroyRows(
-			func(row schemas.Row, _ *engine.Meta) bool { return owners.Lacks(row) })
+			func(row schemas.Row, _ *engine.Meta) bool { return visitors.Lacks(row) })
 		return err
 	})
 }

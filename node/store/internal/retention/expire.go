@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -29,10 +30,16 @@ type Sweep struct {
 
 // Expiry is the result of Expire for one table with a retention period.
 type Expiry struct {
-	Table  string    `json:"table"`
-	Before time.Time `json:"before"` // rows older than this have expired
-	Rows   int       `json:"rows"`   // rows that have not expired
-	Hidden int       `json:"hidden"` // expired rows that are out of use but not destroyed yet
+	Table string `json:"table"`
+	// Before is the time before which rows have expired. It is zero if only guests' events expire.
+	Before time.Time `json:"before,omitzero"`
+	// GuestsBefore is the arrival time before which guests' events have expired, and GuestSeconds is
+	// their retention period. Both are zero unless the table is an event log with such a period.
+	GuestsBefore time.Time `json:"guests_before,omitzero"`
+	GuestSeconds int64     `json:"guest_seconds,omitempty"`
+
+	Rows   int `json:"rows"`   // rows that have not expired
+	Hidden int `json:"hidden"` // expired rows that are out of use but not destroyed yet
 	// Why is a message that says what delays the destruction of expired rows, and what to do.
 	Why       string `json:"why,omitempty"`
 	Destroyed int    `json:"destroyed"`
@@ -50,7 +57,9 @@ type Expiry struct {
 func (n Node) Expire(
 	ctx context.Context, how Sweep, last []Expiry, exists func(name string) bool,
 ) ([]Expiry, error) {
-	m := n.Policy.Moment(how.Ran)
+	// A table that cannot be opened may be an event log, so the clock must keep running for it.
+	m := n.Policy.Moment(how.Ran, slices.ContainsFunc(n.Tables,
+		func(t NamedTable) bool { return t.Table == nil || schemas.IsEventLog(t.Table.Schema()) }))
 	if how.Confirm {
 		m.Confirm()
 	}
@@ -60,7 +69,10 @@ func (n Node) Expire(
 	for _, t := range tables {
 		name := t.Schema().Name
 		e := &tableSweep{Moment: m, how: how, Expiry: Expiry{Table: name, source: t},
-			hold: n.Policy.Hold(name), unknownTable: unknownKeepTable(m.Keep, name, exists)}
+			hold: n.Policy.Hold(name)}
+		if e.keep, e.GuestSeconds = m.Periods(t.Schema()); e.keep > 0 {
+			e.unknownTable = unknownKeepTable(m.Keep, name, exists)
+		}
 		if err := cmp.Or(e.run(ctx, last), e.expirePredictions(ctx)); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("expire rows of table %s: %w", name, err))
 			e.Why, e.revision, e.oldest = err.Error(), 0, forget.Never
@@ -68,7 +80,7 @@ func (n Node) Expire(
 		if e.hold != (forget.Hold{}) {
 			state.Holds[name] = e.hold
 		}
-		if m.Expires(name) {
+		if e.period() > 0 {
 			all = append(all, e.Expiry)
 		}
 	}
@@ -96,6 +108,7 @@ type tableSweep struct {
 	Expiry
 	table.Moment
 	how          Sweep
+	keep         int64 // the table's own retention period in seconds; 0 means forever
 	hold         forget.Hold
 	unknownTable string
 
@@ -106,10 +119,16 @@ type tableSweep struct {
 	misHidden bool
 }
 
+// period returns the retention period against which the results of rowTime are compared.
+func (e *tableSweep) period() int64 { return cmp.Or(e.keep, e.GuestSeconds) }
+
 func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
-	hide, destroy := e.Cutoffs(e.Table)
-	if hide != forget.Never {
+	hide, destroy := e.Cutoffs(e.period())
+	if e.keep > 0 {
 		e.Before = time.Unix(hide, 0).UTC()
+	}
+	if e.GuestSeconds > 0 {
+		e.GuestsBefore = time.Unix(e.Node-e.GuestSeconds, 0).UTC()
 	}
 	for _, was := range last {
 		if was.source == e.source && was.revision == e.source.State().Revision && was.Hidden == 0 &&
@@ -147,7 +166,7 @@ func (e *tableSweep) expirePredictions(ctx context.Context) error {
 		return nil
 	}
 	return e.source.Pass(ctx, func(pass *table.RowPass) error {
-		if _, cutoff := e.Cutoffs(e.Table); cutoff != forget.Never {
+		if _, cutoff := e.Cutoffs(e.keep); cutoff != forget.Never {
 			return pass.ExpirePredictions(e.older(pass, cutoff), min(e.Node, e.Clock.Confirmed), true)
 		}
 		return pass.ExpirePredictions(nil, min(e.Node, e.Machine), e.how.Confirm)
@@ -155,9 +174,22 @@ func (e *tableSweep) expirePredictions(ctx context.Context) error {
 }
 
 // rowTime returns a function that gives the time from which a row's age is measured.
+//
+// A guest's event has a second period, which starts at its arrival. Its arrival time is shifted by
+// the difference between that period and e.period(), so that one cutoff serves both.
 func (e *tableSweep) rowTime(pass *table.RowPass) func(schemas.Row, *engine.Meta) int64 {
 	times, since := forget.TimesOf(pass.Schema()), cmp.Or(e.Clock.Since, e.Node)
-	return func(row schemas.Row, m *engine.Meta) int64 { return times.Born(row, m.Arrived, since) }
+	visitors := forget.VisitorsOf(pass.Schema())
+	return func(row schemas.Row, m *engine.Meta) int64 {
+		born := int64(math.MaxInt64)
+		if e.keep > 0 {
+			born = times.Born(row, m.Arrived, since)
+		}
+		if e.GuestSeconds > 0 && visitors.Guest(row) {
+			born = min(born, forget.Arrival(m.Arrived, since)+e.GuestSeconds-e.period())
+		}
+		return born
+	}
 }
 
 func (e *tableSweep) older(pass *table.RowPass, cutoff int64) table.Predicate {
@@ -168,7 +200,7 @@ func (e *tableSweep) older(pass *table.RowPass, cutoff int64) table.Predicate {
 // count scans the table and counts its expired and unexpired rows. It also counts how many of the
 // expired rows may be destroyed now.
 func (e *tableSweep) count(pass *table.RowPass) error {
-	hide, destroy := e.Cutoffs(e.Table)
+	hide, destroy := e.Cutoffs(e.period())
 	if hide == forget.Never && !slices.ContainsFunc(pass.Blocks(), (*engine.Block).HasHidden) {
 		return nil
 	}
@@ -202,6 +234,10 @@ func (e *tableSweep) release(cutoff int64) int64 {
 		}
 		return cutoff
 	}
+	// The cutoff does not reflect a change of the period for guests, so start the delay again.
+	if e.hold.Guests != e.GuestSeconds {
+		e.hold = forget.Hold{}
+	}
 	if e.hold != (forget.Hold{}) {
 		e.hold.Waited += e.Ran
 	}
@@ -209,13 +245,21 @@ func (e *tableSweep) release(cutoff int64) int64 {
 	if upTo != forget.Never && !e.how.Destroy {
 		return forget.Never
 	}
-	e.hold = next
+	if e.hold = next; next != (forget.Hold{}) {
+		e.hold.Guests = e.GuestSeconds
+	}
 	return upTo
 }
 
 // why returns a message that explains why expired rows are only hidden, and not destroyed yet.
 func (e *tableSweep) why() string {
-	const hint = "; check the keep setting and the clock. If both are correct, run choir data " +
+	setting := "keep setting"
+	if e.keep == 0 {
+		setting = "keep_guests setting"
+	} else if e.GuestSeconds > 0 {
+		setting = "keep and keep_guests settings"
+	}
+	hint := "; check the " + setting + " and the clock. If both are correct, run choir data " +
 		"expire --yes to destroy the rows now. Otherwise correct the setting or the clock, and the " +
 		"rows will be used again"
 	wait := fmt.Sprintf("the node waits until it has run for %d more hours",

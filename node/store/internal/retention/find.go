@@ -19,8 +19,8 @@ import (
 // Owned describes the data that a node holds about one row owner, such as a customer. It does not
 // contain the id that was searched for.
 type Owned struct {
-	Tables []OwnedRows `json:"tables"` // all tables with an owner column, sorted by name
-	// Unowned lists the tables without an owner column, which cannot be searched.
+	Tables []OwnedRows `json:"tables"` // tables with an owner or session column, by name
+	// Unowned lists the tables without an owner or session column, which cannot be searched.
 	Unowned []string `json:"tables_without_owner"`
 	// Skipped lists the tables that describe no customers, according to their schemas.
 	Skipped []string `json:"tables_without_customers,omitempty"`
@@ -51,7 +51,8 @@ type Owned struct {
 	Jobs []string `json:"jobs,omitempty"`
 
 	who       forget.Person
-	latest    int64 // latest timestamp of the owner's rows
+	covered   forget.Person // who, and the sessions in which that customer has events
+	latest    int64         // latest timestamp of the owner's rows
 	suspended bool
 }
 
@@ -64,10 +65,12 @@ type OwnedRelease struct {
 // OwnedRows describes an owner's rows in one table, or in the stored predictions of one model.
 type OwnedRows struct {
 	Name    string   `json:"name"`    // name of the table or model
-	Owners  []string `json:"owners"`  // the owner columns that were searched
+	Owners  []string `json:"owners"`  // the owner and session columns that were searched
 	Columns []string `json:"columns"` // all columns, in order
 	Hashed  []string `json:"hashed"`  // columns that are stored only as hashes
 	Count   int      `json:"count"`   // number of rows found
+	// Session is the name of the session column, if there is one.
+	Session string `json:"session,omitempty"`
 	// Logged is true for the prediction log, and false for a table or for cached predictions.
 	Logged bool `json:"logged,omitempty"`
 	// Encoded lists the columns for which the table also caches embedding vectors. The vectors are
@@ -80,7 +83,7 @@ type OwnedRows struct {
 	// if all of the owner's rows are in the test split.
 	Since time.Time `json:"since,omitzero"`
 	// Ownerless is the number of rows in the table whose owner column is empty, such as rows stored
-	// before that column was added.
+	// before that column was added. Guests' events that have a session do not count.
 	Ownerless int        `json:"ownerless"`
 	Rows      []OwnedRow `json:"rows,omitempty"`  // empty after an erasure
 	Error     string     `json:"error,omitempty"` // why some or all of the table was not searched
@@ -180,13 +183,15 @@ func CheckOwners(schema, held *schemas.Schema) error {
 }
 
 // FindOwner searches all tables for the rows of the owner with the given id. It also finds rows
-// that are stored but no longer used. If `values` is true, the result includes the rows' values.
+// that are stored but no longer used, and the guest events in the owner's sessions. If `values` is
+// true, the result includes the rows' values.
 func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	who, err := forget.Named(id)
 	if err != nil {
 		return nil, err
 	}
-	o := &Owned{who: who, Tombstone: n.tombstoneOf(who)}
+	sessions, _ := n.sessionsOf(ctx, who) // searchAll reports the tables that cannot be read
+	o := &Owned{who: who, covered: who.With(sessions), Tombstone: n.tombstoneOf(who)}
 	o.suspended = n.Policy.IsSuspended(who)
 	return o, n.searchAll(ctx, o, values)
 }
@@ -199,16 +204,16 @@ func (n Node) searchAll(ctx context.Context, o *Owned, values bool) error {
 			continue
 		}
 		schema := t.Table.Schema()
-		owners := forget.OwnersOf(schema)
+		searchable := forget.VisitorsOf(schema).Searchable()
 		switch {
 		case schema.NoCustomers:
 			o.Skipped = append(o.Skipped, t.Name)
 		case len(collidingOwners(schema)) > 0:
 			o.Colliding = append(o.Colliding, t.Name)
-		case len(owners) == 0:
+		case !searchable:
 			o.Unowned = append(o.Unowned, t.Name)
 		}
-		if len(owners) == 0 {
+		if !searchable {
 			continue
 		}
 		found := OwnedRows{Name: t.Name}
@@ -238,7 +243,7 @@ func historyEntities(s *schemas.Schema) (names []string) {
 
 // search finds the owner's rows and logged predictions in one table.
 func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now int64) error {
-	owners, times := forget.OwnersOf(pass.Schema()), forget.TimesOf(pass.Schema())
+	visitors, times := forget.VisitorsOf(pass.Schema()), forget.TimesOf(pass.Schema())
 	describer := found.describe(pass.Schema())
 	found.History = historyEntities(pass.Schema())
 	for _, e := range pass.Encodings() {
@@ -248,7 +253,7 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 	}
 	keys, owned := schemas.NewKeys(pass.Schema()), map[predictionlog.Key]bool{}
 	err := pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
-		if !o.wants(owners, row, &found.Ownerless) {
+		if !o.wants(visitors, row, &found.Ownerless) {
 			return
 		}
 		if pass.Schema().LogPredictions && !o.Nobody {
@@ -273,20 +278,23 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 // wants reports whether a row matches the search. In a search for a specific owner, it also
 // increments *ownerless if the row has no owner. That count does not depend on which owner is
 // searched for.
-func (o *Owned) wants(owners forget.Owners, row schemas.Row, ownerless *int) bool {
+func (o *Owned) wants(visitors forget.Visitors, row schemas.Row, ownerless *int) bool {
 	if o.Nobody {
-		return owners.Lacks(row)
+		return visitors.Lacks(row)
 	}
-	if owners.Lacks(row) {
+	if visitors.Lacks(row) {
 		*ownerless++
 	}
-	return owners.Has(row, o.who)
+	return visitors.Has(row, o.covered)
 }
 
 // describe sets the fields of r that depend only on the schema.
 func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 	d := forget.NewDescriber(schema)
-	r.Owners, r.Columns = forget.OwnersOf(schema).Names(), d.Columns
+	r.Owners, r.Columns = forget.VisitorsOf(schema).Names(), d.Columns
+	if c := schemas.SessionColumn(schema); c != nil {
+		r.Session = c.Name
+	}
 	r.Hashed = append([]string{}, d.Hashed...)
 	return d
 }
@@ -297,19 +305,23 @@ func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 //
 // The function returns true if the row may reveal anything about the owner. This can include
 // another owner's row, because a history column lists ids from earlier rows. A history mixes
-// several owners' rows if it is grouped by a column other than the owner column.
+// several owners' rows if it is grouped by a column other than the owner column. The history of
+// a session mixes only the rows of that session.
 func (o *Owned) InPredictions(
 	model string, schema *schemas.Schema,
 ) func(id func() string, at time.Time, row schemas.Row) bool {
 	if slices.Contains(o.Skipped, schema.Name) && schemas.CustomerColumn(schema) == "" {
 		return func(func() string, time.Time, schemas.Row) bool { return false }
 	}
-	owners := forget.OwnersOf(schema)
+	visitors := forget.VisitorsOf(schema)
 	shared := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool {
 		return r.Name == schema.Name && r.Count > 0 && forget.SharesHistories(schema)
 	})
 	return func(id func() string, at time.Time, row schemas.Row) bool {
-		if !o.wants(owners, row, &o.OwnerlessPredictions) {
+		if !o.wants(visitors, row, &o.OwnerlessPredictions) {
+			if session, ok := visitors.Session(row); ok {
+				return o.covered.Has(session)
+			}
 			return shared
 		}
 		found := o.predictionsOf(model, false)

@@ -21,19 +21,19 @@ const keyColumn, servedColumn, sharedColumn = "(key)", "(served)", "(federated)"
 
 // searchLog finds the owner's logged predictions, and those for the keys of the owner's rows.
 func (o *Owned) searchLog(pass *table.RowPass, keys map[predictionlog.Key]bool, values bool) error {
-	log, owners := pass.Predictions(), forget.OwnersOf(pass.Schema())
+	log, visitors := pass.Predictions(), forget.VisitorsOf(pass.Schema())
 	times, now := forget.TimesOf(pass.Schema()), pass.Now().Unix()
 	var failed error
 	for _, p := range log.Periods(predictionlog.ChunkPrefix) {
 		release := sync.OnceValues(func() (*schemas.Schema, error) { return log.Schema(p) })
 		err := log.Each(p.Prefix(), func(h *predictionlog.Header, e *predictionlog.Entry) {
 			row, _ := pass.AsRow(h, e)
-			if !o.wants(owners, row, &o.OwnerlessPredictions) && !keys[e.Key] {
+			if !o.wants(visitors, row, &o.OwnerlessPredictions) && !keys[e.Key] {
 				return
 			}
 			found := o.predictionsOf(p.Model, true)
 			found.Count++
-			found.Owners, o.latest = owners.Names(), max(o.latest, times.Latest(row, e.At, now))
+			found.Owners, o.latest = visitors.Names(), max(o.latest, times.Latest(row, e.At, now))
 			if s, err := release(); err != nil {
 				failed = err
 			} else if values {

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/table"
 )
 
@@ -43,12 +44,19 @@ func (n Node) open() (open []*table.Table, err error) {
 	return open, err
 }
 
-// Suspend hides the rows of the given row owners in all tables. Unless the keep argument is true,
-// it also ends the suspension of all other owners.
-func (n Node) Suspend(ctx context.Context, ids []string, keep bool) (failed error) {
-	if err := n.Policy.Suspend(ids, keep); err != nil {
-		return err
+// Suspend hides the rows and sessions of the given row owners in all tables. Unless the keep
+// argument is true, it also ends the suspension of all other owners.
+func (n Node) Suspend(ctx context.Context, ids []string, keep bool) error {
+	var all forget.Person
+	for _, id := range ids {
+		who, err := forget.Named(id)
+		if err != nil {
+			return err
+		}
+		all = all.With(who)
 	}
+	sessions, failed := n.sessionsOf(ctx, all)
+	n.Policy.Suspend(all.With(sessions), keep)
 	// Skip the tables that could not be opened. Their rows need no hiding, because nothing can use
 	// them.
 	tables, _ := n.open()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/store/internal/forget"
 )
@@ -16,6 +17,9 @@ import (
 type Keep struct {
 	All    time.Duration            // default period; 0 means forever
 	Tables map[string]time.Duration // per table name; overrides All
+	// Guests is the period for events that name no customer, counted from their arrival; 0 means
+	// forever. It applies in addition to the period of their table.
+	Guests time.Duration
 	// Now and Machine are two clocks. Now() returns the node's time, which may come from the
 	// coordinators. Machine() returns the local system time. Rows are hidden as soon as they have
 	// expired by the node's time. They are destroyed only once the system time or the node's uptime
@@ -35,9 +39,13 @@ func (k *Keep) of(table string) int64 {
 	return int64(keep / time.Second)
 }
 
+func (k *Keep) periods() []time.Duration {
+	return append(slices.Collect(maps.Values(k.Tables)), k.All, k.Guests)
+}
+
 // shortest returns the shortest retention period in seconds, or 0 if no rows expire.
 func (k *Keep) shortest() (minimum int64) {
-	for _, d := range append(slices.Collect(maps.Values(k.Tables)), k.All) {
+	for _, d := range k.periods() {
 		if keep := int64(d / time.Second); keep > 0 && (minimum == 0 || keep < minimum) {
 			minimum = keep
 		}
@@ -47,7 +55,7 @@ func (k *Keep) shortest() (minimum int64) {
 
 // SetKeep sets the retention periods and the clocks.
 func (p *Policy) SetKeep(k Keep) error {
-	for _, d := range append(slices.Collect(maps.Values(k.Tables)), k.All) {
+	for _, d := range k.periods() {
 		if d != 0 && d < MinKeep {
 			return fmt.Errorf("keep is %v; expected at least 1h, or 0 to keep rows forever", d)
 		}
@@ -67,10 +75,14 @@ type Moment struct {
 	Clock forget.Clock
 }
 
-// Moment reads the clocks. The argument is how long the node has run since the last expiry check.
-func (p *Policy) Moment(ran time.Duration) Moment {
-	k := p.keep.Load()
-	m := Moment{Keep: k, Reading: forget.Reading{Node: k.Now().Unix(), Machine: k.Machine().Unix(),
+// Moment reads the clocks. `ran` is how long the node has run since the last expiry check.
+// Keep.Guests applies only if `guests` is true, so a node without event logs needs no clock for it.
+func (p *Policy) Moment(ran time.Duration, guests bool) Moment {
+	k := *p.keep.Load()
+	if !guests {
+		k.Guests = 0
+	}
+	m := Moment{Keep: &k, Reading: forget.Reading{Node: k.Now().Unix(), Machine: k.Machine().Unix(),
 		Ran: int64(ran.Round(time.Second) / time.Second)}}
 	if k.shortest() > 0 {
 		m.Clock = p.expiry.Load().Clock.After(m.Reading, forget.Tolerance(k.shortest()))
@@ -78,18 +90,23 @@ func (p *Policy) Moment(ran time.Duration) Moment {
 	return m
 }
 
-// Cutoffs returns two Unix times for a table. Rows older than the first are hidden, and rows older
-// than the second may be destroyed.
-func (m Moment) Cutoffs(table string) (hide, destroy int64) {
-	keep := m.Keep.of(table)
+// Periods returns the retention periods of a table's rows, and of its guests' events, in seconds.
+// 0 means forever.
+func (m Moment) Periods(s *schemas.Schema) (rows, guests int64) {
+	if schemas.IsEventLog(s) {
+		guests = int64(m.Keep.Guests / time.Second)
+	}
+	return m.Keep.of(s.Name), guests
+}
+
+// Cutoffs returns two Unix times for a retention period in seconds. Rows older than the first are
+// hidden, and rows older than the second may be destroyed.
+func (m Moment) Cutoffs(keep int64) (hide, destroy int64) {
 	if keep == 0 {
 		return forget.Never, forget.Never
 	}
 	return m.Node - keep, min(m.Node, m.Clock.Confirmed) - keep
 }
-
-// Expires reports whether the rows of a table expire.
-func (m Moment) Expires(table string) bool { return m.Keep.of(table) > 0 }
 
 // Confirm marks the node's current time as trusted, so that rows that have expired by this time may
 // be destroyed. It does nothing if no table has a retention period.

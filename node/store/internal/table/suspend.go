@@ -13,18 +13,13 @@ import (
 // Suspend replaces the set of owners whose rows are hidden as suspended. If `keep` is true, the
 // rows of previously suspended owners also stay hidden. The change applies to new rows immediately;
 // call Table.ApplySuspensions to update the stored rows.
-func (p *Policy) Suspend(ids []string, keep bool) error {
+func (p *Policy) Suspend(who forget.Person, keep bool) {
 	owners, key := forget.Tombstones{}, p.box.NewKey()
-	for _, id := range ids {
-		who, err := forget.Named(id)
-		if err != nil {
-			return err
-		}
+	if len(who) > 0 {
 		owners = owners.Order(who, 0, 0, key)
 	}
 	p.keepSuspended.Store(keep)
 	p.suspended.Store(&owners)
-	return nil
 }
 
 // IsSuspended reports whether an owner is suspended.
@@ -98,7 +93,7 @@ func (tx *Tx) hideSuspended() error {
 // HideErasedAndSuspended hides the rows of owners who were suspended or erased while the table was
 // closed.
 func (t *Table) HideErasedAndSuspended(ctx context.Context) (err error) {
-	if t.Schema() == nil || len(forget.OwnersOf(t.Schema())) == 0 {
+	if t.Schema() == nil || !forget.VisitorsOf(t.Schema()).Searchable() {
 		return nil
 	}
 	for bit, owners := range map[uint8]forget.Tombstones{

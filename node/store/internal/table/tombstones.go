@@ -22,7 +22,9 @@ const TombstonesValue = "tombstones"
 // not against the current clock.
 func (tx *Tx) NewGate() *forget.Gate {
 	tx.gated = true
-	_, cutoff := tx.table.policy.Moment(0).Cutoffs(tx.Schema().Name)
+	m := tx.table.policy.Moment(0, schemas.IsEventLog(tx.Schema()))
+	keep, _ := m.Periods(tx.Schema()) // the period for guests starts only now
+	_, cutoff := m.Cutoffs(keep)
 	return forget.NewGate(tx.Schema(), *tx.tombstones, tx.table.Now().Unix(), cutoff)
 }
 
@@ -79,7 +81,7 @@ func (tx *Tx) restoreTombstones(own forget.Tombstones) error {
 	tx.RemoveValue(TombstonesValue)
 	if since := own.Merge(backup).NotAppliedTo(backup); len(since) > 0 {
 		pass := tx.NewPass(context.Background())
-		n, err := pass.RemoveRows(ErasedBy(tx.Schema(), since))
+		n, err := pass.removeWithSessions(ErasedBy(tx.Schema(), since))
 		if err == nil {
 			err = tx.PruneVocabulary(pass.ctx)
 		}

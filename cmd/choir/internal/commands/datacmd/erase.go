@@ -17,11 +17,9 @@ import (
 
 // eraseCommand implements `choir data erase`.
 type eraseCommand struct {
-	localnode.Flag
-	cli.OutputFlag
-	Owner     string `xor:"who" required:"" help:"The customer's id, as it appears in the column marked owner: true." placeholder:"ID"`
-	Ownerless bool   `xor:"who" required:"" help:"Erase all rows whose owner column is empty; --owner cannot find these rows. Tables without an owner column are skipped."`
-	Yes       bool   `help:"Perform the erasure. Without this flag, the command only shows what would be erased."`
+	ownerFlags
+	Ownerless bool `xor:"who" required:"" help:"Erase all rows whose owner column is empty; --owner cannot find these rows. Events with a session are kept. Tables without an owner column are skipped."`
+	Yes       bool `help:"Perform the erasure. Without this flag, the command only shows what would be erased."`
 }
 
 // Help returns the detailed text for --help.
@@ -32,6 +30,9 @@ the erasure, it finishes the erasure at its next start. The command warns if som
 missed, and exits with code 1 if a table cannot be searched. Older backups still contain the rows,
 and federated models do not change. Personal models are destroyed and retrained. Tables that are
 declared with choir data schema --no-customers are skipped. See docs/how-to/retention.md.
+
+In an event log, --owner also erases the guest events in the customer's sessions. --session erases
+the events of one session that name no customer.
 
 In a choir up directory, the command acts on one shop, which is the first shop unless you pass
 --node. Without --node, if another shop holds the id, the command erases nothing, names that shop
@@ -44,7 +45,7 @@ Example: choir data erase --owner u247 --yes`
 // instead.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if !c.Ownerless {
-		if err := checkOtherShops(ctx, t, c.Flag, c.Owner, c.commandLine()); err != nil {
+		if err := checkOtherShops(ctx, t, c.Flag, c.id(), c.commandLine()); err != nil {
 			return fmt.Errorf("nothing was erased: %w", err)
 		}
 	}
@@ -54,9 +55,9 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			case c.Ownerless:
 				return h.EraseOwnerless(ctx, c.Yes)
 			case c.Yes:
-				return h.EraseOwner(ctx, c.Owner)
+				return h.EraseOwner(ctx, c.id())
 			}
-			return h.ShowOwner(ctx, c.Owner)
+			return h.ShowOwner(ctx, c.id())
 		}, c.Yes, false)
 	if err != nil {
 		return err
@@ -92,7 +93,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 
 // commandLine returns this command as the user would type it, for use in a hint.
 func (c *eraseCommand) commandLine() string {
-	line := "choir data erase --owner " + cli.ShellQuote(c.Owner)
+	line := "choir data erase " + c.option()
 	if c.Yes {
 		line += " --yes"
 	}
@@ -117,5 +118,5 @@ func (c *eraseCommand) print(w io.Writer, node string, o *store.Owned) {
 	for _, model := range o.Predictions {
 		fmt.Fprintf(w, "model %s: %s\n", model.Name, format.Count(model.Count, predictionNoun(model)))
 	}
-	printLimits(w, o, c.Node)
+	c.printLimits(w, o)
 }

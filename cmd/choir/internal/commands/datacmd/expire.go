@@ -2,7 +2,6 @@ package datacmd
 
 import (
 	"context"
-	"time"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
@@ -22,6 +21,7 @@ func (expireCommand) Help() string {
 	return `If the node's configuration sets keep, the running node destroys expired rows automatically. If the
 clock has jumped, or if most of a table would be destroyed, the node only hides the rows and waits
 for confirmation. This command shows those rows. Check the times that it prints, and then add --yes.
+In an event log, guests' events also expire after keep_guests, which is 90d by default.
 See docs/how-to/retention.md.
 
 Example: choir data expire --yes`
@@ -43,10 +43,11 @@ func (c *expireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	tab := cli.NewTable("TABLE", "EXPIRED BEFORE", "KEPT", "HIDDEN", "DESTROYED")
 	for _, e := range all {
-		tab.Add(e.Table, e.Before.Format(time.RFC3339), e.Rows, e.Hidden, e.Destroyed)
+		tab.Add(e.Table, view.ExpiredBefore(e), e.Rows, e.Hidden, e.Destroyed)
 	}
 	err = tab.Print(t.Out, "no table on node "+name+
 		" has a retention period; set keep in the node's configuration to add one")
+	view.PrintGuestRetention(t.Out, all)
 	view.PrintHiddenRows(t.Out, all)
 	return err
 }

@@ -20,7 +20,8 @@ func (liftCommand) Help() string {
 	return `After an erasure, the node rejects the customer's rows that have no timestamp, because it cannot
 determine whether they are old or new. Use this command to allow them again when the customer has
 returned and the old exports without timestamps are gone. Rows dated before the erasure stay blocked
-unless you add --earlier.
+unless you add --earlier. The node does not record which sessions were the customer's, so each of
+them stays blocked until you lift it with --session.
 
 Example: choir data lift --owner u247`
 }
@@ -30,7 +31,7 @@ Example: choir data lift --owner u247`
 func (c *liftCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	var tombstone *store.Tombstone
 	name, err := c.WithEraser(ctx, t, "lifting the tombstone", func(h localnode.Eraser) (err error) {
-		tombstone, err = h.LiftTombstone(ctx, c.Owner, c.Earlier)
+		tombstone, err = h.LiftTombstone(ctx, c.id(), c.Earlier)
 		return err
 	})
 	if err != nil {
@@ -43,7 +44,7 @@ func (c *liftCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Earlier {
 		rows = "rows"
 	}
-	_, err = fmt.Fprintf(t.Out, "node %s lifted the block on this customer's %s\n%s\n", name,
-		rows, tombstoneText(tombstone))
+	_, err = fmt.Fprintf(t.Out, "node %s lifted the block on this %s's %s\n%s\n", name,
+		c.noun(), rows, tombstoneText(tombstone, c.noun()))
 	return err
 }

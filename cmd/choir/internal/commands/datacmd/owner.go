@@ -4,22 +4,49 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 )
 
-// ownerFlags are the flags of commands that act on one customer.
+// ownerFlags are the flags of commands that act on one customer or guest.
 type ownerFlags struct {
 	localnode.Flag
 	cli.OutputFlag
-	Owner string `required:"" help:"The customer's id, as it appears in the column marked owner: true." placeholder:"ID"`
+	Owner   string `xor:"who" required:"" help:"The customer's id, as it appears in the column marked owner: true." placeholder:"ID"`
+	Session string `xor:"who" required:"" help:"A guest's session id, as it appears in the column marked session: true." placeholder:"ID"`
+}
+
+// id returns the id to send to the node. A blank session gives an empty id, which the node refuses.
+func (f ownerFlags) id() string {
+	if session := strings.TrimSpace(f.Session); session != "" {
+		return schemas.SessionPrefix + session
+	}
+	return f.Owner
+}
+
+// noun returns the word for what the flags name.
+func (f ownerFlags) noun() string {
+	if f.Session != "" {
+		return "session"
+	}
+	return "customer"
+}
+
+// option returns the flag as the user would type it, for use in a hint.
+func (f ownerFlags) option() string {
+	if f.Session != "" {
+		return "--session " + cli.ShellQuote(f.Session)
+	}
+	return "--owner " + cli.ShellQuote(f.Owner)
 }
 
 // ownerQuery is a call to the node that finds or erases a customer's rows.
@@ -59,17 +86,25 @@ func runOwnerQuery(
 
 // printLimits prints which rows could not be searched for a customer's id, with a fix for each
 // cause. If the customer has a tombstone, it also prints which rows can no longer be imported.
-// `shop` is the value of --node.
-func printLimits(w io.Writer, o *store.Owned, shop string) {
+func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
+	sessions := slices.ContainsFunc(o.Tables, func(r store.OwnedRows) bool { return r.Session != "" })
+	switch {
+	case f.Session != "" && !sessions:
+		fmt.Fprintln(w, "no table has a column marked session: true")
+	case f.Session != "":
+		fmt.Fprintln(w, "events that name a customer are not included; find them with --owner")
+	case sessions && !o.Nobody && o.Count() == 0 && o.Tombstone == nil:
+		fmt.Fprintln(w, "if this id is a guest's session, use --session instead of --owner")
+	}
 	if len(o.Skipped) > 0 {
 		fmt.Fprintln(w, "tables skipped, because they are declared to describe no customers:",
 			strings.Join(o.Skipped, ", "))
 	}
 	for _, gap := range o.Gaps() {
-		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, shop))
+		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, f.Node))
 	}
 	if o.Tombstone != nil {
-		fmt.Fprintln(w, tombstoneText(o.Tombstone))
+		fmt.Fprintln(w, tombstoneText(o.Tombstone, f.noun()))
 	}
 }
 
@@ -113,8 +148,8 @@ func gapText(gap string, o *store.Owned) string {
 	return "the search was incomplete, because " + oversight.GapOf(gap).Why
 }
 
-func tombstoneText(t *store.Tombstone) string {
-	text := "this customer was erased at " + t.Erased.Format(time.RFC3339)
+func tombstoneText(t *store.Tombstone, noun string) string {
+	text := "this " + noun + " was erased at " + t.Erased.Format(time.RFC3339)
 	blocked := "\nrows dated up to " + t.Until.Format(time.RFC3339) + " are blocked from imports"
 	if t.UntilZoneless.After(t.Until) {
 		blocked += "\nrows whose time has no time zone are blocked up to " +
@@ -128,5 +163,5 @@ func tombstoneText(t *store.Tombstone) string {
 	case !t.Until.IsZero():
 		return text + blocked
 	}
-	return text + "; the customer's rows are no longer blocked from imports"
+	return text + "; the " + noun + "'s rows are no longer blocked from imports"
 }

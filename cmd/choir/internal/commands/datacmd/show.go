@@ -28,6 +28,9 @@ are stored only as hashes, as are texts unless their column is set to keep them.
 lists the models that were trained on the rows. For this it queries a coordinator about the whole
 node, not about the customer. It works whether or not the node is running.
 
+In an event log, --owner includes the guest events in the customer's sessions, such as those before
+signing in. --session shows the events of one session that name no customer.
+
 In a choir up directory, the command shows one shop, which is the first shop unless you pass --node.
 Without --node, if another shop holds the id, the command names that shop and exits with code 1.
 
@@ -37,26 +40,26 @@ Example: choir data show --owner u247`
 // Run prints a customer's rows.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,
-		func(h localnode.Eraser) (*store.Owned, error) { return h.ShowOwner(ctx, c.Owner) }, false, true)
+		func(h localnode.Eraser) (*store.Owned, error) { return h.ShowOwner(ctx, c.id()) }, false, true)
 	if err != nil {
 		return err
 	}
-	elsewhere := checkOtherShops(ctx, t, c.Flag, c.Owner,
-		"choir data show --owner "+cli.ShellQuote(c.Owner))
+	elsewhere := checkOtherShops(ctx, t, c.Flag, c.id(), "choir data show "+c.option())
 	if c.JSON() {
 		return errors.Join(o.Err(), elsewhere)
 	}
 	// Messages go through a writer that decodes names, such as Punycode, for display. The
 	// customer's rows must be printed verbatim, so they bypass it and go directly to t.Out.
 	messages := cli.ShowNames(t.Out)
-	fmt.Fprintf(messages, "node %s holds %s of this customer\n", name, format.Count(o.Count(), "row"))
+	fmt.Fprintf(messages, "node %s holds %s of this %s\n", name, format.Count(o.Count(), "row"),
+		c.noun())
 	for _, table := range o.Tables {
 		err = errors.Join(err, printOwned(t.Out, "table", table))
 	}
 	for _, model := range o.Predictions {
 		err = errors.Join(err, printOwned(t.Out, predictionNoun(model)+"s of model", model))
 	}
-	printLimits(messages, o, c.Node)
+	c.printLimits(messages, o)
 	printTrainedModels(messages, name, o)
 	return errors.Join(err, o.Err(), elsewhere)
 }

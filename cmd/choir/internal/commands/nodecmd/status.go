@@ -122,6 +122,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintf(t.Out, "repaired %s on %s: %s\n", m.File, m.Time.Format(time.DateOnly), m.How)
 	}
 	printUnlessAlerted(t.Out, s.Alerts, "", s.Fork)
+	view.PrintGuestRetention(t.Out, s.Expiry)
 	view.PrintHiddenRows(t.Out, s.Expiry)
 	printErasures(t.Out, s.Erasures)
 	if s.Erasing {

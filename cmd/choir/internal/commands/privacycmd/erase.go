@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
@@ -29,15 +30,17 @@ import (
 type eraseCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Owner     string        `xor:"id" required:"" help:"The customer's id. It ends up in your shell history; use --owner-file to avoid that." placeholder:"ID"`
-	OwnerFile string        `xor:"id" required:"" help:"File that contains the customer's id; - reads standard input." placeholder:"FILE"`
-	Device    string        `xor:"id" required:"" help:"Destroy all rows of this device, whatever their customer id." placeholder:"NAME"`
-	Nodes     []string      `help:"The nodes on which this id identifies the customer." placeholder:"NAME" identifier:""`
-	AllNodes  bool          `help:"Send the order to all current nodes except devices. Use this only if the id identifies the same customer on each."`
-	Again     uint64        `help:"Number of an earlier order to repeat for the same customer. The new order goes to the nodes that have not completed the earlier one, and their confirmations close both orders." placeholder:"ORDER"`
-	Reason    string        `help:"A note for the audit log, such as a ticket number. Do not name any person." placeholder:"TEXT"`
-	Wait      time.Duration `help:"Wait this long for the nodes' signed confirmations, and list them." placeholder:"DURATION"`
-	DryRun    bool          `help:"Show which nodes would get the order and what it could reveal, without issuing it."`
+	Owner       string        `xor:"id" required:"" help:"The customer's id. It ends up in your shell history; use --owner-file to avoid that." placeholder:"ID"`
+	OwnerFile   string        `xor:"id" required:"" help:"File that contains the customer's id; - reads standard input." placeholder:"FILE"`
+	Session     string        `xor:"id" required:"" help:"A guest's session id." placeholder:"ID"`
+	SessionFile string        `xor:"id" required:"" help:"File that contains a guest's session id; - reads standard input." placeholder:"FILE"`
+	Device      string        `xor:"id" required:"" help:"Destroy all rows of this device, whatever their customer id." placeholder:"NAME"`
+	Nodes       []string      `help:"The nodes on which this id identifies the customer." placeholder:"NAME" identifier:""`
+	AllNodes    bool          `help:"Send the order to all current nodes except devices. Use this only if the id identifies the same customer on each."`
+	Again       uint64        `help:"Number of an earlier order to repeat for the same customer. The new order goes to the nodes that have not completed the earlier one, and their confirmations close both orders." placeholder:"ORDER"`
+	Reason      string        `help:"A note for the audit log, such as a ticket number. Do not name any person." placeholder:"TEXT"`
+	Wait        time.Duration `help:"Wait this long for the nodes' signed confirmations, and list them." placeholder:"DURATION"`
+	DryRun      bool          `help:"Show which nodes would get the order and what it could reveal, without issuing it."`
 }
 
 // Help returns the detailed text for --help.
@@ -52,6 +55,9 @@ privacy erasures.
 The audit log never contains the id. However, it records each node's weight in unmasked jobs without
 differential privacy, which can reveal which node had the customer. The command warns about this
 first.
+
+An order for a customer also covers the guest events in the customer's sessions. To erase a guest,
+pass the session id with --session or --session-file.
 
 --device makes one device destroy all its rows without a delay, and reject earlier rows from then
 on. A device in --nodes searches only for the given id, which its app may not use.
@@ -173,13 +179,13 @@ func jobsWithExactWeights(ctx context.Context, f *client.Federation) (names []st
 	return names, nil
 }
 
-// packOwnerID reads the customer's id and encodes it for sending to the nodes.
+// packOwnerID reads the id of the customer or session, and encodes it for sending to the nodes.
 func (c *eraseCommand) packOwnerID() ([]byte, error) {
-	id, in := c.Owner, os.Stdin
-	if c.OwnerFile != "" {
+	id, file, in := cmp.Or(c.Owner, c.Session), cmp.Or(c.OwnerFile, c.SessionFile), os.Stdin
+	if file != "" {
 		var err error
-		if c.OwnerFile != "-" {
-			if in, err = os.Open(c.OwnerFile); err != nil {
+		if file != "-" {
+			if in, err = os.Open(file); err != nil {
 				return nil, usererr.FileError("the customer's id", err)
 			}
 			defer in.Close()
@@ -190,11 +196,15 @@ func (c *eraseCommand) packOwnerID() ([]byte, error) {
 		}
 		id = strings.TrimPrefix(string(b), "\ufeff")
 	}
-	secret, err := ownerid.Pack(id)
+	prefix := ""
+	if id = strings.TrimSpace(id); c.Session+c.SessionFile != "" && id != "" {
+		prefix = schemas.SessionPrefix
+	}
+	secret, err := ownerid.Pack(prefix + id)
 	if err != nil {
 		return nil, usererr.Usage(err.Error(), "issue a separate order for each customer")
 	}
-	if strings.Contains(strings.ToLower(c.Reason), strings.ToLower(strings.TrimSpace(id))) {
+	if strings.Contains(strings.ToLower(c.Reason), strings.ToLower(id)) {
 		return nil, usererr.Usage("--reason contains the customer's id, which the audit log would keep "+
 			"permanently",
 			"use a different reason, or omit it")

@@ -1,0 +1,80 @@
+package forget
+
+import (
+	"iter"
+	"math"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Visitors tells whose a row is. A row belongs to the customers that it names. An event that names
+// no customer is a guest's, and belongs to its session. Erasing a session therefore never touches
+// the events of a customer, who may have used the same browser.
+type Visitors struct {
+	owners Owners
+	// customers lists all owner columns, including those that cannot be searched (see Collides).
+	customers []placed
+	session   []placed // has at most one element
+	events    bool     // the schema is an event log
+}
+
+// VisitorsOf returns the Visitors for rows of the schema s.
+func VisitorsOf(s *schemas.Schema) Visitors {
+	return Visitors{owners: OwnersOf(s), events: schemas.IsEventLog(s),
+		customers: place(s, func(c *schemas.Column) bool { return c.Owner }),
+		session:   place(s, func(c *schemas.Column) bool { return c.Session })}
+}
+
+// Names returns the names of the columns that a search examines.
+func (v Visitors) Names() []string { return append(v.owners.Names(), Owners(v.session).Names()...) }
+
+// Searchable reports whether the schema has a column that a search can examine.
+func (v Visitors) Searchable() bool { return len(v.owners)+len(v.session) > 0 }
+
+// Guest reports whether a row is an event that names no customer.
+func (v Visitors) Guest(row schemas.Row) bool {
+	return v.events &&
+		!slices.ContainsFunc(v.customers, func(c placed) bool { return !math.IsNaN(row[c.from]) })
+}
+
+// Session returns the value that a Person holds for the row's session. It returns false if the row
+// has no session.
+func (v Visitors) Session(row schemas.Row) (float64, bool) {
+	if len(v.session) == 0 || math.IsNaN(row[v.session[0].from]) {
+		return 0, false
+	}
+	return sessionValue(row[v.session[0].from]), true
+}
+
+// sessionValue converts the hash of a session id to the value that a Person holds for it. The
+// result is negative, so it never equals the value for a customer.
+func sessionValue(hash float64) float64 { return -1 - hash }
+
+// of iterates over the values of a row's customers, or yields the value of a guest's session.
+func (v Visitors) of(row schemas.Row) iter.Seq[float64] {
+	return func(yield func(float64) bool) {
+		if session, ok := v.Session(row); ok && v.Guest(row) {
+			yield(session)
+		} else {
+			v.owners.of(row)(yield)
+		}
+	}
+}
+
+// Has reports whether a row belongs to the given person.
+func (v Visitors) Has(row schemas.Row, who Person) bool {
+	for value := range v.of(row) {
+		if who.Has(value) {
+			return true
+		}
+	}
+	return false
+}
+
+// Lacks reports whether no search can be relied on to find the row. It is like Owners.Lacks, except
+// that a session is enough to find a guest's event.
+func (v Visitors) Lacks(row schemas.Row) bool {
+	_, inSession := v.Session(row)
+	return v.owners.Lacks(row) && !(inSession && v.Guest(row))
+}
