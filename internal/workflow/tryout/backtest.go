@@ -29,7 +29,8 @@ func (r *Result) BacktestKey() []byte {
 `
 	if r.Slices != nil {
 		rows = r.Slices[0].Baskets
-		comment += "# Each basket counts as one row. The baseline is " + r.Slices[0].Baseline + ".\n"
+		comment += fmt.Sprintf("# Each %s counts as one row. The baseline is %s.\n", r.Log().Unit,
+			r.Slices[0].Baseline)
 	}
 	if share := r.Baseline.Value(scorecard.AveragePrecision); scorecard.IsRare(share) {
 		precision = fmt.Sprintf(", average_precision: %f, baseline_precision: %f",

@@ -2,12 +2,13 @@ package tryout
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"runtime"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
@@ -16,13 +17,29 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// maxTestBaskets bounds the time of the evaluation. Beyond it, a random sample is evaluated.
+// maxTestBaskets bounds the time of the evaluation. Beyond this many baskets or events, a random
+// sample is evaluated.
 const maxTestBaskets = 20_000
+
+// shopLog holds the files of a schema with baskets: a purchase log or an event log.
+type shopLog interface {
+	// cases returns one record per basket or event.
+	cases() []*record
+	// people groups the cases that must stay on one node if they are assigned at random.
+	people() [][]*record
+	countRows(cases []*record) int
+	add(l *basket.Log, one *record, rename renaming, use basket.Use)
+}
+
+// renaming maps a customer or a session to the one that a basket.Log gets. NaN stays NaN.
+type renaming func(id float64) float64
+
+func sameID(id float64) float64 { return id }
 
 // basketTrial trains and tests the basket recommender: federated, on each node alone, and pooled.
 type basketTrial struct {
 	trial // its nodes are those with training baskets
-	*purchaseLog
+	shopLog
 	oneShop bool
 	sampled map[*record]bool // the test baskets that are evaluated
 
@@ -38,28 +55,43 @@ func runBaskets(ctx context.Context, c Config) (*Result, error) {
 			"is %d", c.Schema.Label, items, basket.MaxItems),
 			"list the items under categories, and leave out the rarest ones")
 	}
-	p, err := c.readPurchases()
+	log, immature, err := c.readLog()
 	if err != nil {
 		return nil, err
 	}
-	if n := len(p.baskets); n < minRows {
-		return nil, fmt.Errorf("comparing models requires at least %d baskets, but the rows form %d",
-			minRows, n)
+	if n := len(log.cases()); n < minRows {
+		return nil, fmt.Errorf("comparing models requires at least %d %ss, but the rows form %d",
+			minRows, scorecard.LogOf(c.Schema).Unit, n)
 	}
-	r, err := p.compare(ctx, c, c.isOneShop())
+	compare := func(c Config, oneShop bool) (*Result, error) {
+		r := newResult(c)
+		r.Rows.Immature, r.OneShop = immature, oneShop
+		return r.tryBaskets(ctx, c, log)
+	}
+	r, err := compare(c, c.isOneShop())
 	if err != nil || !r.OneShop {
 		return r, err
 	}
-	return r, r.addHypothetical(ctx, c,
-		func(c Config) (*Result, error) { return p.compare(ctx, c, false) })
+	return r, r.addHypothetical(ctx, c, func(c Config) (*Result, error) { return compare(c, false) })
 }
 
-// compare trains and tests the recommender, on a single node if oneShop is true.
-func (p *purchaseLog) compare(ctx context.Context, c Config, oneShop bool) (*Result, error) {
-	t := &basketTrial{purchaseLog: p, oneShop: oneShop, trial: trial{Config: c,
+// readLog also returns the number of rows that the label delay leaves out.
+func (c Config) readLog() (_ shopLog, immature int, _ error) {
+	if schemas.IsEventLog(c.Schema) {
+		e, err := c.readEvents()
+		return e, 0, err
+	}
+	p, err := c.readPurchases()
+	if err != nil {
+		return nil, 0, err
+	}
+	return p, p.immature, nil
+}
+
+// tryBaskets trains and tests the recommender, on a single node if r.OneShop is true.
+func (r *Result) tryBaskets(ctx context.Context, c Config, log shopLog) (*Result, error) {
+	t := &basketTrial{shopLog: log, oneShop: r.OneShop, trial: trial{Config: c,
 		name: model.RecommendBaskets, job: job.Defaults().Complete(job.Basis{Schema: c.Schema})}}
-	r := newResult(c)
-	r.Rows.Immature, r.OneShop = p.immature, oneShop
 	if err := t.split(r, maxTestBaskets); err != nil {
 		return nil, err
 	}
@@ -73,7 +105,7 @@ func (p *purchaseLog) compare(ctx context.Context, c Config, oneShop bool) (*Res
 // split assigns the baskets to nodes, holds out the newest, and samples up to `limit` of those.
 func (t *basketTrial) split(r *Result, limit int) error {
 	rng := rand.New(rand.NewPCG(t.Seed, 0))
-	shards, err := t.purchaseLog.shards(t.Config, t.oneShop, rng)
+	shards, err := t.assign(rng)
 	if err != nil {
 		return err
 	}
@@ -93,14 +125,31 @@ func (t *basketTrial) split(r *Result, limit int) error {
 		}
 	}
 	if later == nil {
-		return usererr.WithHint(errors.New("the baskets have too few distinct times to hold out the "+
-			"newest"), "export a longer period, or choose another time column with --time")
+		return usererr.WithHint(fmt.Errorf("the %ss have too few distinct times to hold out the newest",
+			scorecard.LogOf(t.Schema).Unit),
+			"export a longer period, or choose another time column with --time")
 	}
 	r.Nodes, r.Rows.Test, t.sampled = len(t.nodes), t.countRows(later), map[*record]bool{}
 	for _, i := range rng.Perm(len(later))[:min(len(later), limit)] {
 		t.sampled[later[i]] = true
 	}
 	return nil
+}
+
+// assign assigns the cases to nodes like Config.shards. A random assignment is by person.
+func (t *basketTrial) assign(rng *rand.Rand) ([]shard, error) {
+	if t.oneShop {
+		return []shard{{records: t.cases()}}, nil
+	}
+	if !t.isOneShop() {
+		return t.shards(t.cases(), rng)
+	}
+	people := t.people()
+	if len(people) < 2 {
+		return nil, fmt.Errorf("all rows belong to one %s, so they cannot be divided among nodes",
+			scorecard.LogOf(t.Schema).Person)
+	}
+	return randomShards(people, len(t.cases()), rng), nil
 }
 
 // run computes the outcomes.
@@ -118,7 +167,7 @@ func (t *basketTrial) run(ctx context.Context) error {
 	logs := make([]*basket.Log, n)
 	for i := range logs {
 		logs[i] = basket.NewLog(t.Schema)
-		t.fill(logs[i], t.nodes[i].trainVal, t.customerOf, basket.Train)
+		t.fill(logs[i], t.nodes[i].trainVal, sameID, basket.Train)
 	}
 	federated := basket.Fit(logs...)
 	t.updateProgress(func() { t.done, t.round = 1, basket.Rounds })
@@ -146,19 +195,22 @@ func (t *basketTrial) runNode(i int, l *basket.Log, federated basket.Model) {
 	}
 	served := serve(t.job.Personalises())
 	t.validation[i] = served.Validate()
-	addTests := func() { t.fill(l, t.nodes[i].testRecords, t.customerOf, basket.Validate) }
+	addTests := func() { t.fill(l, t.nodes[i].testRecords, sameID, basket.Validate) }
 	all := scorecard.ScoreBaskets(addTests, served, serve(false),
 		scorecard.LocalRecommender(l, t.job.Repeats))
 	t.served[i], t.shared[i], t.alone[i] = all[0], all[1], all[2]
 }
 
-// runPooled uses one log for all nodes. It keeps their customers apart, because each shop may
-// number its own, and so that every model sees the same histories.
+// runPooled uses one log for all nodes. It keeps their customers and sessions apart, because each
+// shop may number its own, and so that every model sees the same histories.
 func (t *basketTrial) runPooled() {
 	l, numbers := basket.NewLog(t.Schema), map[[2]float64]float64{}
-	customerAt := func(node int) func(*record) float64 {
-		return func(b *record) float64 {
-			key := [2]float64{float64(node), t.customerOf(b)}
+	atNode := func(node int) renaming {
+		return func(id float64) float64 {
+			if math.IsNaN(id) {
+				return id
+			}
+			key := [2]float64{float64(node), id}
 			if numbers[key] == 0 {
 				numbers[key] = float64(len(numbers) + 1)
 			}
@@ -166,24 +218,22 @@ func (t *basketTrial) runPooled() {
 		}
 	}
 	for i, n := range t.nodes {
-		t.fill(l, n.trainVal, customerAt(i), basket.Train)
+		t.fill(l, n.trainVal, atNode(i), basket.Train)
 	}
 	t.central = scorecard.ScoreBaskets(func() {
 		for i, n := range t.nodes {
-			t.fill(l, n.testRecords, customerAt(i), basket.Validate)
+			t.fill(l, n.testRecords, atNode(i), basket.Validate)
 		}
 	}, scorecard.LocalRecommender(l, t.job.Repeats))[0]
 }
 
 // fill adds baskets to a log. Sampled test baskets become Test rows, and others get the given use.
-func (t *basketTrial) fill(
-	l *basket.Log, baskets []*record, customer func(*record) float64, use basket.Use,
-) {
+func (t *basketTrial) fill(l *basket.Log, baskets []*record, rename renaming, use basket.Use) {
 	for _, b := range baskets {
 		if t.sampled[b] {
-			t.add(l, b, customer(b), basket.Test)
+			t.add(l, b, rename, basket.Test)
 		} else {
-			t.add(l, b, customer(b), use)
+			t.add(l, b, rename, use)
 		}
 	}
 }

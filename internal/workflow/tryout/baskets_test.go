@@ -109,7 +109,7 @@ func TestAllModelsPredictTheSameSample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &basketTrial{trial: trial{Config: c}, purchaseLog: p}
+	b := &basketTrial{trial: trial{Config: c}, shopLog: p}
 	b.job.Repeats = true
 	if err := errors.Join(b.split(&Result{}, 50), b.run(t.Context())); err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
@@ -72,13 +73,19 @@ const basketsYAML = `# Predicts a customer's next basket. If the order of single
 recommend: baskets
 `
 
+// eventsYAML is basketsYAML for an event log.
+const eventsYAML = `# Predicts a visitor's next view and purchase from the session's events.
+recommend: baskets
+`
+
 // JobFile returns the YAML of a job that trains the model on real nodes once a day. Its arguments
 // are the job's name and the path of the schema, relative to the job file.
 func (m *Model) JobFile(name, schema string) []byte {
 	rule := `# A new model is served if it is better on the newest rows. If its run recomputed the statistics or
 # included older rows again, the model is served even if it is up to one standard error worse.`
 	if m.Name == model.RecommendBaskets {
-		rule = "# A new model is served unless it is significantly worse on the newest baskets."
+		rule = "# A new model is served unless it is significantly worse on the " +
+			scorecard.LogOf(m.data.Schema).Newest() + "."
 	}
 	return fmt.Appendf(nil, `# Best model found by choir try: %s. Other settings use defaults.
 name: %q

@@ -2,9 +2,7 @@ package tryout
 
 import (
 	"cmp"
-	"errors"
 	"math"
-	"math/rand/v2"
 	"slices"
 
 	"choir.example/internal/basket"
@@ -60,11 +58,9 @@ func (c Config) readPurchases() (*purchaseLog, error) {
 // readOrders returns a record for each order of a file. If Config.NodesBy divides an order among
 // nodes, each part has a record, and all have the same start.
 func (p *purchaseLog) readOrders(c Config, file File) (orders []*record, err error) {
-	var nodeKeys map[int]string
-	if len(c.Files) == 1 && c.NodesBy != "" {
-		if nodeKeys, err = c.columnByLine(file, c.NodesBy); err != nil {
-			return nil, err
-		}
+	nodeOf, err := c.nodesOf(file)
+	if err != nil {
+		return nil, err
 	}
 	type order struct{ customer, id, time float64 }
 	parts, label := map[order][]*record{}, c.Schema.LabelPlace()
@@ -72,7 +68,7 @@ func (p *purchaseLog) readOrders(c Config, file File) (orders []*record, err err
 	group := columnOffset(c.Schema, func(c schemas.Column) bool { return c.Group })
 	err = c.readRows(file, func(line int, row schemas.Row) error {
 		short := slices.Concat(row[:p.historyFrom], row[p.historyTo:])
-		key, node := order{customer: short[p.customer], time: row[when]}, file.Node
+		key := order{customer: short[p.customer], time: row[when]}
 		if math.IsNaN(key.customer + key.time + row[label]) {
 			return nil
 		}
@@ -80,10 +76,9 @@ func (p *purchaseLog) readOrders(c Config, file File) (orders []*record, err err
 			// Receipt numbers may be reused. The log joins the parts of an order that spans midnight.
 			key.id, key.time = row[group], float64(schemas.StoredTime(row[when]).Unix()/(24*3600))
 		}
-		if nodeKeys != nil {
-			if node = nodeKeys[line]; node == "" {
-				return c.noNodeError(line)
-			}
+		node, err := nodeOf(line)
+		if err != nil {
+			return err
 		}
 		at := slices.IndexFunc(parts[key], func(r *record) bool { return r.nodeKey == node })
 		if at < 0 {
@@ -109,29 +104,16 @@ func (p *purchaseLog) countRows(baskets []*record) (rows int) {
 	return rows
 }
 
-// shards assigns baskets to nodes like Config.shards. A random assignment is by customer.
-func (p *purchaseLog) shards(c Config, whole bool, rng *rand.Rand) ([]shard, error) {
-	if whole {
-		return []shard{{records: p.baskets}}, nil
-	}
-	if !c.isOneShop() {
-		return c.shards(p.baskets, rng)
-	}
-	customers := groupBy(p.baskets, p.customerOf)
-	if len(customers) < 2 {
-		return nil, errors.New("all rows belong to one customer, so they cannot be divided among nodes")
-	}
-	return randomShards(customers, len(p.baskets), rng), nil
-}
+func (p *purchaseLog) cases() []*record    { return p.baskets }
+func (p *purchaseLog) people() [][]*record { return groupBy(p.baskets, p.customerOf) }
 
-// add adds a basket to a log, as a purchase of the given customer.
-func (p *purchaseLog) add(l *basket.Log, b *record, customer float64, use basket.Use) {
+func (p *purchaseLog) add(l *basket.Log, b *record, rename renaming, use basket.Use) {
 	row := make(schemas.Row, p.width+p.historyTo-p.historyFrom)
 	at, _ := p.schema.Place(schemas.PurchaseHistory(p.schema).By)
 	for short := range slices.Chunk(b.row, p.width) {
 		copy(row, short[:p.historyFrom])
 		copy(row[p.historyTo:], short[p.historyFrom:])
-		row[at] = customer
+		row[at] = rename(p.customerOf(b))
 		l.Add(p.schema, row, use)
 	}
 }

@@ -92,6 +92,20 @@ func (c Config) dropTimesOfDay(records []*record) error {
 	return err
 }
 
+// nodesOf returns a function that gives the record.nodeKey of a file's line.
+func (c Config) nodesOf(file File) (func(line int) (string, error), error) {
+	if len(c.Files) > 1 || c.NodesBy == "" {
+		return func(int) (string, error) { return file.Node, nil }, nil
+	}
+	keys, err := c.columnByLine(file, c.NodesBy)
+	return func(line int) (string, error) {
+		if keys[line] == "" {
+			return "", c.noNodeError(line)
+		}
+		return keys[line], nil
+	}, err
+}
+
 func (c Config) noNodeError(line int) error {
 	return fmt.Errorf("%s:%d: column %s, which assigns the row to a node, is empty", c.Files[0].Path,
 		line, c.NodesBy)

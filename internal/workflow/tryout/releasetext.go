@@ -11,7 +11,7 @@ import (
 func (r *Result) releaseSummary() string {
 	head := fmt.Sprintf("%s, %s on node %s: ", r.Release.Model, r.Best, r.Release.Node)
 	if r.Slices != nil {
-		return head + format.Count(r.Slices[0].Baskets, "test basket")
+		return head + format.Count(r.Slices[0].Baskets, "test "+r.Log().Unit)
 	}
 	if r.Release.Recorded {
 		return head + format.Count(r.Rows.Test, "test row")
@@ -24,7 +24,8 @@ func (r *Result) releaseSummary() string {
 func (r *Result) releaseNotes() []string {
 	source := "The test rows arrived after the release."
 	if r.Release.Reserved && r.Slices != nil {
-		source = "The test baskets are the newest of half of the customers, and any since the release."
+		source = fmt.Sprintf("The test %ss are the newest of half of the %ss, and any since the release.",
+			r.Log().Unit, r.Log().Person)
 	} else if r.Release.Reserved {
 		source = "The test rows are the table's test split."
 	} else if r.Release.Recorded {
@@ -67,7 +68,8 @@ func (r *Release) moreRows(s *schemas.Schema) string {
 // ReleaseTable returns the metrics of a result of CompareRelease. The first row is the header.
 func (r *Result) ReleaseTable() [][]any {
 	if r.Slices != nil {
-		rows := [][]any{{"measured on", "federated", "local", "popularity", "buy-again", "baskets"}}
+		rows := [][]any{{"measured on", "federated", "local", "popularity", r.Log().Own.Name,
+			r.Log().Unit + "s"}}
 		for _, s := range r.Slices {
 			rows = append(rows, []any{s.Title, s.Federated, s.Local, s.Popularity, s.BuyAgain, s.Baskets})
 		}

@@ -62,7 +62,8 @@ func (r *Result) ForJSON() *Result {
 func (r *Result) oneShopHeadline() string {
 	switch wins := r.slicesThat((*Slice).beatsBaseline); {
 	case r.AgainstBaseline == scorecard.TooFewRows && wins != "":
-		return "The model is ahead of the baseline " + wins + ", but a verdict needs more test baskets"
+		return "The model is ahead of the baseline " + wins + ", but a verdict needs more test " +
+			r.Log().Unit + "s"
 	case r.AgainstBaseline == scorecard.TooFewRows:
 		return "There are too few test rows to compare the model with the baseline"
 	case r.AgainstBaseline == scorecard.NotBetter:

@@ -1,15 +1,16 @@
 package tryout
 
 import (
+	"encoding/json"
 	"slices"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
-	"choir.example/model/task"
 	"choir.example/simulate/dataset"
 )
 
-// Slice compares the basket recommender's NDCG@10 on one part of the test baskets.
+// Slice compares the basket recommender's NDCG@10 on one part of the test baskets or events.
 type Slice struct {
 	Name       string  `json:"name"`
 	Title      string  `json:"-"`
@@ -20,25 +21,48 @@ type Slice struct {
 	Pooled     Metrics `json:"pooled"`
 	Popularity Metrics `json:"popularity"`
 	BuyAgain   Metrics `json:"buy_again"` // empty for new items
-	Baseline   string  `json:"baseline"`  // the better of popularity and buy-again
+	Baseline   string  `json:"baseline"`  // the better of the two baselines
 	// Gain is the smaller of the gains over the baseline and over the local models. The
 	// confidence intervals hold for all slices together, because any slice can decide the verdict.
 	Gain             *Gain `json:"gain,omitempty"`
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
 	GainOverLocal    *Gain `json:"gain_over_alone,omitempty"`
 
-	useful bool // the federated or the local models clearly beat the baseline
+	events     bool // the cases are events, and BuyAgain holds the baseline "recently viewed"
+	reportOnly bool // see scorecard.Slice
+	useful     bool // the federated or the local models clearly beat the baseline
 	// baseline and bestLocal convert the outcomes of local models to those that the gains refer to.
 	baseline, bestLocal func([]basket.Outcome) []basket.Outcome
 	rival               string // the name of bestLocal
 }
 
+// MarshalJSON gives an event log's slice the keys "events" and "recently_viewed".
+func (s Slice) MarshalJSON() ([]byte, error) {
+	type plain Slice
+	if !s.events {
+		return json.Marshal(plain(s))
+	}
+	return json.Marshal(struct {
+		plain
+		Baskets        any     `json:"baskets,omitempty"`
+		BuyAgain       any     `json:"buy_again,omitempty"`
+		Events         int     `json:"events"`
+		RecentlyViewed Metrics `json:"recently_viewed"`
+	}{plain: plain(s), Events: s.Baskets, RecentlyViewed: s.BuyAgain})
+}
+
 const localTraining = "local training"
 
+// Log has the words for the result of a schema with baskets.
+func (r *Result) Log() *scorecard.Log { return scorecard.LogOf(r.BestModel.data.Schema) }
+
+// HasEvents reports whether the rows are an event log.
+func (r *Result) HasEvents() bool { return r.Log() == scorecard.EventLog }
+
 // compareBaskets records a trial's metrics and gains, and sets the outcome. Outside r.Slices, gains
-// are those on whole baskets.
+// are those on the first slice.
 func (r *Result) compareBaskets(t *basketTrial) {
-	parts := scorecard.BasketSlices(t.Schema)
+	parts, log := scorecard.ShownSlices(t.Schema, slices.Concat(t.served...)), scorecard.LogOf(t.Schema)
 	for _, part := range parts {
 		r.Slices = append(r.Slices, t.compareOn(part, scorecard.JointConfidence(parts)))
 	}
@@ -50,6 +74,9 @@ func (r *Result) compareBaskets(t *basketTrial) {
 		personalised: t.job.Personalises() && !r.OneShop,
 		candidate:    candidate{yaml: basketsYAML},
 		scorer:       scorer{data: &dataset.Dataset{Schema: t.Schema}}}
+	if log == scorecard.EventLog {
+		m.candidate.yaml = eventsYAML
+	}
 	localModel := m.Name
 	if whole.rival != localTraining {
 		localModel = baselineName
@@ -66,7 +93,7 @@ func (r *Result) compareBaskets(t *basketTrial) {
 			Local: scorecard.CombineBaskets(t.alone[i]), BestLocal: scorecard.CombineBaskets(best),
 			BestLocalModel: localModel, Gain: gain, Improves: gain.Value > 0})
 	}
-	r.Models, r.BestModel, r.Best, r.task = []*Model{m}, m, m.Name, task.ByKind(basket.Kind)
+	r.Models, r.BestModel, r.Best, r.task = []*Model{m}, m, m.Name, log.Task()
 	r.Metric, r.Gain, r.GainOverBaseline = r.task.Figures()[0].Key, whole.Gain, whole.GainOverBaseline
 	r.Baseline = scorecard.CombineBaskets(whole.baseline(alone))
 	r.BestLocal = scorecard.CombineBaskets(whole.bestLocal(alone))
@@ -82,9 +109,10 @@ func (t *basketTrial) compareOn(part scorecard.Slice, level float64) *Slice {
 		Federated: part.NDCG(served), Shared: part.NDCG(slices.Concat(t.shared...)),
 		Local: part.NDCG(alone), Pooled: part.NDCG(t.central),
 		Popularity: part.NDCG(scorecard.Popularity.Of(alone)),
-		Baseline:   strongest.Name, baseline: strongest.Of}
-	if slices.Contains(part.Baselines, scorecard.BuyAgain) {
-		s.BuyAgain = part.NDCG(scorecard.BuyAgain.Of(alone))
+		Baseline:   strongest.Name, baseline: strongest.Of, reportOnly: part.ReportOnly,
+		events: schemas.IsEventLog(t.Schema)}
+	if own := scorecard.LogOf(t.Schema).Own; slices.Contains(part.Baselines, own) {
+		s.BuyAgain = part.NDCG(own.Of(alone))
 	}
 	baseline := s.baseline(alone)
 	s.rival, s.bestLocal = localTraining, slices.Clone

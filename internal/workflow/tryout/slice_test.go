@@ -40,7 +40,7 @@ func TestBasketVerdicts(t *testing.T) {
 		served := slices.Repeat(outcomes(c.customers, c.whole, c.unseen, .02), 3)
 		alone := slices.Repeat(outcomes(c.customers, c.wholeAlone, c.unseenAlone, 0), 3)
 		r := &Result{}
-		r.compareBaskets(&basketTrial{trial: trial{nodes: make([]node, 1)},
+		r.compareBaskets(&basketTrial{trial: trial{nodes: make([]node, 1)}, shopLog: &purchaseLog{},
 			served: [][]basket.Outcome{served}, alone: [][]basket.Outcome{alone}})
 		if r.Outcome != c.want || !strings.Contains(r.Verdict(), c.text) {
 			t.Errorf("%+v: got %s: %s", c, r.Outcome, r.Verdict())
@@ -73,8 +73,8 @@ func TestBasketsGetTheVerdictOfARelease(t *testing.T) {
 		want      scorecard.Verdict
 	}{{400, .3, scorecard.Better}, {400, .2, scorecard.NotBetter}, {49, .9, scorecard.TooFewRows}} {
 		r, served := &Result{}, [][]basket.Outcome{outcomes(c.customers, c.whole, .2, .02)}
-		r.compareBaskets(&basketTrial{trial: trial{nodes: make([]node, 1)}, served: served,
-			alone: served})
+		r.compareBaskets(&basketTrial{trial: trial{nodes: make([]node, 1)}, shopLog: &purchaseLog{},
+			served: served, alone: served})
 		if r.AgainstBaseline != c.want {
 			t.Errorf("%+v: got %q", c, r.AgainstBaseline)
 		}

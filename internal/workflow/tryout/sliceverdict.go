@@ -12,11 +12,12 @@ import (
 func (s *Slice) beatsBaseline() bool { return s.GainOverBaseline.ClearlyAbove() }
 func (s *Slice) wins() bool          { return s.GainOverLocal.ClearlyAbove() && s.beatsBaseline() }
 
-// slicesThat names the slices that satisfy a condition, as in "for whole baskets", or returns "".
+// slicesThat names the deciding slices that satisfy a condition, as in "for whole baskets", or
+// returns "".
 func (r *Result) slicesThat(is func(*Slice) bool) string {
 	var titles []string
 	for _, s := range r.Slices {
-		if is(s) {
+		if !s.reportOnly && is(s) {
 			titles = append(titles, "for "+s.Title)
 		}
 	}
@@ -31,7 +32,7 @@ func (r *Result) slicesThat(is func(*Slice) bool) string {
 func (r *Result) losses() string {
 	var each []string
 	rivals := []string{localTraining}
-	for _, b := range slices.Backward(scorecard.BasketBaselines()) {
+	for _, b := range slices.Backward(r.Log().Baselines()) {
 		rivals = append(rivals, b.Name)
 	}
 	for _, rival := range rivals {
@@ -60,12 +61,15 @@ func (r *Result) basketOutcome() Outcome {
 // basketReason says for each slice how the federated model compares with its two rivals.
 func (r *Result) basketReason() string {
 	if r.Outcome == tooFewRows {
-		return fmt.Sprintf("The test baskets must come from at least %d customers. Try again with more "+
-			"rows.", scorecard.MinGroups)
+		return fmt.Sprintf("The test %ss must come from at least %d %ss. Try again with more rows.",
+			r.Log().Unit, scorecard.MinGroups, r.Log().Person)
 	}
 	var sentences []string
 	for _, s := range r.Slices {
-		text := "there are too few test customers to compare the models"
+		if s.reportOnly {
+			continue
+		}
+		text := "there are too few test " + r.Log().Person + "s to compare the models"
 		if s.Gain != nil && s.Gain.Low != nil {
 			text = r.subject() + " is " + against(s.GainOverBaseline, s.Baseline)
 			if !r.OneShop {
@@ -94,6 +98,18 @@ func (r *Result) SliceNotes() []string {
 		return []string{
 			"The models see half of each test receipt's items, and predict the rest.",
 			"Popularity lists recent best sellers. Gains have 95 % confidence intervals.",
+		}
+	}
+	if r.HasEvents() {
+		return []string{
+			"Each test event is predicted from the visitor's earlier events, and a purchase from those " +
+				"before its order.",
+			"Popularity lists the items with many recent events, and recently viewed the visitor's own " +
+				"items, newest first.",
+			"Repeated items do not decide the verdict, because recently viewed always lists them.",
+			"Sessions and popularity stay up to date during the test, but the models are not retrained.",
+			"Gains have 95 % confidence intervals that are clustered by visitor, and hold for all " +
+				"deciding lines together.",
 		}
 	}
 	return []string{

@@ -22,7 +22,7 @@ func (r *Result) Summary() string {
 	} else if r.NodesBy != "" {
 		dealt = "assigned by " + r.NodesBy
 	} else if r.Slices != nil && r.Slices[0].Name != scorecard.Receipts {
-		dealt = "assigned at random by customer"
+		dealt = "assigned at random by " + r.Log().Person
 	}
 	dealt += " to " + format.Count(r.Nodes, "node")
 	if r.OneShop {
@@ -116,6 +116,9 @@ func (r *Result) Title() string {
 	if r.task.Figures()[0].Lower {
 		return r.metricTitle() + " on the test rows (lower is better)"
 	}
+	if r.HasEvents() {
+		return r.metricTitle() + " of a visitor's next event (higher is better)"
+	}
 	if r.Slices != nil && r.Slices[0].Name != scorecard.Receipts {
 		return r.metricTitle() + " of the next basket (higher is better)"
 	}
@@ -140,7 +143,7 @@ func (r *Result) Table() (rows [][]any) {
 		served = "served"
 	}
 	if r.Slices != nil {
-		add("measured on", served, "local", "pooled", "popularity", "buy-again", "baskets")
+		add("measured on", served, "local", "pooled", "popularity", r.Log().Own.Name, r.Log().Unit+"s")
 		for _, s := range r.Slices {
 			add(s.Title, s.Federated, s.Local, s.Pooled, s.Popularity, s.BuyAgain, s.Baskets)
 		}
@@ -169,8 +172,12 @@ func (r *Result) SharedNote() string {
 		return ""
 	}
 	if r.Slices != nil {
-		return fmt.Sprintf("Without each node's own popularity (personalise: false), the federated model "+
-			"scores %v on %s.", r.BestModel.Shared, r.Slices[0].Title)
+		own := "popularity"
+		if r.HasEvents() {
+			own = "popularity, item pairs and search words"
+		}
+		return fmt.Sprintf("Without each node's own %s (personalise: false), the federated model "+
+			"scores %v on %s.", own, r.BestModel.Shared, r.Slices[0].Title)
 	}
 	return "Results use each node's personal model; without personalisation: " +
 		strings.Join(each, ", ")

@@ -11,7 +11,8 @@
 // A single file without a node column is one shop. Its verdict compares a federation of one node,
 // which is what choir up starts, with the baseline. The federation of its parts is hypothetical.
 //
-// A schema with baskets has one model, which package basket trains and evaluates on later baskets.
+// A schema with baskets has one model, which package basket trains and evaluates on later baskets
+// or, for an event log, on later events.
 //
 // CompareRelease gives the same verdict for the release that one real node serves.
 package tryout
