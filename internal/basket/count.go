@@ -33,6 +33,9 @@ func sections[T any](v []T, ids int) (customers, recent, frequent, rare []T) {
 
 func triangle(n int) int { return n * (n + 1) / 2 }
 
+// lowerAt returns the position of an unordered pair in a lower triangle.
+func lowerAt(i, j int) int { return triangle(max(i, j)) + min(i, j) }
+
 // Count returns the node's vector for a round. The previous round's model m says which items are
 // frequent, so the first round counts no pairs.
 func (l *Log) Count(m Model) []int32 {

@@ -170,7 +170,7 @@ func (l *Log) countEvents(m Model) []int32 {
 		}
 		for b, count := range nearby.drain {
 			if i, j := rank[a], rank[b]; min(i, j) >= 0 {
-				vector[nearbyAt+triangle(max(i, j))+min(i, j)] = count
+				vector[nearbyAt+lowerAt(i, j)] = count
 			} else if m.customers[b] > 0 {
 				rare.offer(pair{a, b, count})
 			}

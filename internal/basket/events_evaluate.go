@@ -105,7 +105,7 @@ func (r *Recommender) examples(held selection) (examples []example) {
 	isPurchase := func(c eventCase) bool { return c.purchase }
 	purchases := slices.DeleteFunc(x.cases(func(visitor float64, e event) bool {
 		return e.purchase && e.use != Test && e.time >= since && !r.Log.reserves(visitor)
-	}), func(c eventCase) bool { return !isPurchase(c) })
+	}), func(c eventCase) bool { return !c.purchase })
 	add := func(visitor float64, item int32) {
 		examples = append(examples, r.events.example(item, visitor))
 	}

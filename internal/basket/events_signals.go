@@ -17,6 +17,7 @@ const (
 	afterEarlier
 	nearLast
 	nearEarlier
+	twoSteps // the neighbours of the last item's neighbours, for items with few pairs
 	sharedPopular
 	// These reveal the node's other visits, and need Options.Local.
 	ownAfterLast
@@ -76,22 +77,8 @@ func (s *eventSignals) set(t situation, local bool) {
 	s.setHistory(nil, nil)
 	s.situation, s.votes = t, s.votes[:0]
 	s.voteOwnItems()
-	total := float32(0)
-	earlier := s.owned[min(1, len(s.owned)):min(1+maxEarlierItems, len(s.owned))]
-	for _, item := range earlier {
-		total += s.own[item]
-	}
-	for i, item := range s.owned[:min(1+len(earlier), len(s.owned))] {
-		if i == 0 {
-			s.voteTables(item, afterLast, nearLast, 1)
-		} else {
-			s.voteTables(item, afterEarlier, nearEarlier, s.own[item]/total)
-		}
-		if local && i == 0 {
-			s.voteOwnPairs(item, ownNearLast, maxVisitsOfLast, 1)
-		} else if local {
-			s.voteOwnPairs(item, ownNearEarlier, maxVisitsOfEarlier, s.own[item]/total)
-		}
+	if len(s.owned) > 0 {
+		s.votePairs(s.owned[0], s.owned[1:min(1+maxEarlierItems, len(s.owned))], local)
 	}
 	if local {
 		s.voteSearch()
@@ -157,15 +144,40 @@ func (s *eventSignals) voteEarlierVisits() {
 	s.scale(from, earlierVisits, 1, 0)
 }
 
+func (s *eventSignals) votePairs(last int32, earlier []int32, local bool) {
+	s.voteTables(last, afterLast, nearLast, 1)
+	s.voteTwoSteps(last)
+	if local {
+		s.voteOwnPairs(last, ownNearLast, maxVisitsOfLast, 1)
+	}
+	total := float32(0)
+	for _, item := range earlier {
+		total += s.own[item]
+	}
+	for _, item := range earlier {
+		s.voteTables(item, afterEarlier, nearEarlier, s.own[item]/total)
+		if local {
+			s.voteOwnPairs(item, ownNearEarlier, maxVisitsOfEarlier, s.own[item]/total)
+		}
+	}
+}
+
 func (s *eventSignals) voteTables(item int32, after, near signal, weight float32) {
-	m := s.model
-	if int(item) >= m.ids() {
-		return
+	for other, shares := range s.model.steps(item, s.model.width) {
+		s.add(other, after, weight*shares.after)
+		s.add(other, near, weight*shares.nearby)
 	}
-	for at := int(item) * m.width; at < (int(item)+1)*m.width && m.neighbours[at] != 0; at++ {
-		s.add(int32(m.neighbours[at]), after, weight*m.weights[at])
-		s.add(int32(m.neighbours[at]), near, weight*m.nearby[at])
+}
+
+func (s *eventSignals) voteTwoSteps(item int32) {
+	const firstSteps, secondSteps, shrinkage = 10, 32, .1
+	from := len(s.votes)
+	for between, first := range s.model.steps(item, firstSteps) {
+		for other, second := range s.model.steps(between, secondSteps) {
+			s.add(other, twoSteps, first.sum()*second.sum())
+		}
 	}
+	s.scale(from, twoSteps, 1, shrinkage)
 }
 
 // voteOwnPairs votes for the items near the given one in the node's newest other visits.

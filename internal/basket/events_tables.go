@@ -2,6 +2,7 @@ package basket
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 )
 
@@ -20,10 +21,27 @@ func ViewEvents(params []float32, ids int) Model {
 	return m
 }
 
-// step holds the visitors who went from item `from` directly to `to`, and who had the two nearby.
+// link holds the visitors who went from one item directly to another, and who had the two nearby. In
+// a model, both are shares of the first item's totals.
+type link struct{ after, nearby float32 }
+
+func (l link) sum() float32 { return l.after + l.nearby }
+
 type step struct {
-	from, to      int32
-	after, nearby float32
+	from, to int32
+	link
+}
+
+// steps yields up to `limit` neighbours of an item, strongest first.
+func (m Model) steps(item int32, limit int) iter.Seq2[int32, link] {
+	return func(yield func(int32, link) bool) {
+		from := int(item) * m.width
+		for at := from; at < min(from+min(limit, m.width), len(m.neighbours)); at++ {
+			if m.neighbours[at] == 0 || !yield(int32(m.neighbours[at]), link{m.weights[at], m.nearby[at]}) {
+				return
+			}
+		}
+	}
 }
 
 // setEventTables turns summed counts into each item's shares of the items that follow it, and of
@@ -41,15 +59,10 @@ func (m Model) setEventTables(sum []int64) {
 		for ; len(rare) > 0 && rare[0].from == a; rare = rare[1:] {
 			row = append(row, rare[0])
 		}
-		for j, b := range frequent {
-			i := rank[a]
-			if i < 0 {
-				break
-			}
-			s := step{a, b, reliable(sum[afterAt+i*n+j]),
-				reliable(sum[nearbyAt+triangle(max(i, j))+min(i, j)])}
-			if i != j && s.after+s.nearby > 0 {
-				row = append(row, s)
+		for i, j := rank[a], 0; i >= 0 && j < len(frequent); j++ {
+			counts := link{reliable(sum[afterAt+i*n+j]), reliable(sum[nearbyAt+lowerAt(i, j)])}
+			if i != j && counts.sum() > 0 {
+				row = append(row, step{a, frequent[j], counts})
 			}
 		}
 		m.setEventRow(a, row)
@@ -72,9 +85,9 @@ func (m Model) rareSteps(sum []int64, rank []int) (steps []step) {
 		switch {
 		case count == 0 || a >= ids || b == 0 || a == b || min(rank[a], rank[b]) >= 0:
 		case p.b >= ids:
-			steps = append(steps, step{a, b, count, 0})
+			steps = append(steps, step{a, b, link{after: count}})
 		default:
-			steps = append(steps, step{a, b, 0, count}, step{b, a, 0, count})
+			steps = append(steps, step{a, b, link{nearby: count}}, step{b, a, link{nearby: count}})
 		}
 	}
 	slices.SortStableFunc(steps, func(s, t step) int {
@@ -101,7 +114,7 @@ func (m Model) setEventRow(item int32, row []step) {
 		row[i].after, row[i].nearby = row[i].after/after, row[i].nearby/nearby
 	}
 	slices.SortFunc(row, func(s, t step) int {
-		return cmp.Or(cmp.Compare(t.after+t.nearby, s.after+s.nearby), cmp.Compare(s.to, t.to))
+		return cmp.Or(cmp.Compare(t.sum(), s.sum()), cmp.Compare(s.to, t.to))
 	})
 	for k, s := range row[:min(len(row), m.width)] {
 		at := int(item)*m.width + k

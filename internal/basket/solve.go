@@ -97,7 +97,7 @@ type pairCounts struct {
 // at returns the customers of a pair, or 0 if there are fewer than MinCustomers. Nothing else reads
 // the counts, so the model does not depend on those that are dropped.
 func (c pairCounts) at(i, j int) int64 {
-	count := min(c.sum[triangle(max(i, j))+min(i, j)], c.sum[triangle(i)+i], c.sum[triangle(j)+j])
+	count := min(c.sum[lowerAt(i, j)], c.sum[triangle(i)+i], c.sum[triangle(j)+j])
 	if count < MinCustomers {
 		return 0
 	}
