@@ -48,7 +48,7 @@ func newNextItemTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 			label.Name, features[from].Name)
 	}
 	for _, c := range s.Columns {
-		switch by := c.Name == features[from].By && !schemas.HasReceipts(s); {
+		switch by := c.Name == features[from].By && !c.Session && !schemas.HasReceipts(s); {
 		case by && !c.Owner:
 			return nil, fmt.Errorf("column %s identifies the customer, so its values must stay on the "+
 				"node; set owner: true on this column", c.Name)
