@@ -254,7 +254,15 @@ func (n *Node) handleImport(r *http.Request) (any, error) {
 		}
 		return table.ImportIDX(r.Context(), file, bytes.NewReader(labels), o.source())
 	}
-	return table.Import(r.Context(), file, o.source())
+	if n.server == nil {
+		return table.Import(r.Context(), file, o.source())
+	}
+	var done store.Imported
+	err = n.server.Import(table, func() (err error) {
+		done, err = table.Import(r.Context(), file, o.source())
+		return err
+	})
+	return done, err
 }
 
 func (n *Node) handleDryRun(r *http.Request) (any, error) {

@@ -38,14 +38,20 @@ func newCalendar(rows, sales iter.Seq[float64], personal bool) calendar {
 	for time := range sales {
 		c.ages[c.day(time)] = 0
 	}
+	c.personal = personal
+	c.setAges()
+	return c
+}
+
+// setAges computes the age of each day but the newest, whose age must be 0.
+func (c *calendar) setAges() {
 	days, gap := slices.Sorted(maps.Keys(c.ages)), maxGap
-	if personal {
-		gap, c.personal = maxPersonalGap, true
+	if c.personal {
+		gap = maxPersonalGap
 	}
 	for i := len(days) - 2; i >= 0; i-- {
 		c.ages[days[i]] = c.ages[days[i+1]] + float64(min(days[i+1]-days[i], gap))
 	}
-	return c
 }
 
 func (c *calendar) day(time float64) int {

@@ -191,7 +191,8 @@ func (l *Log) countEvent(e event, sign int32) {
 		return
 	}
 	x.kindRows[e.kind] += int(sign)
-	if x.recount = x.recount || !l.calendar.covers(e.time); !x.recount {
+	x.recount = x.recount || !l.calendar.covers(e.time) && !l.addDay(e.time)
+	if !x.recount {
 		l.recent.grow(l.Items.Len())
 		l.recent.addItem(e.item, l.calendar.weight(e.time), sign)
 	}
@@ -219,7 +220,8 @@ func sortMentions(index *timeline.Index[mention]) {
 	older := func(a, b mention) int { return cmp.Compare(a.second, b.second) }
 	for key, from := range index.Changed {
 		if all := index.Events[key]; !slices.IsSortedFunc(all[max(from-1, 0):], older) {
-			slices.SortStableFunc(all, older)
+			first, _ := slices.BinarySearchFunc(all[:from], slices.MinFunc(all[from:], older), older)
+			slices.SortStableFunc(all[first:], older)
 		}
 	}
 	if len(index.Changed) > 0 {

@@ -91,8 +91,10 @@ func (l *Log) edit(s *schemas.Schema, row schemas.Row) (customer float64, n line
 	return customer, n, ok
 }
 
-// settle brings the baskets and the popularity up to date. Only the first purchase of a day takes a
-// pass over all customers.
+// Settle does the work that changes would otherwise leave to the next prediction.
+func (l *Log) Settle() { l.settle() }
+
+// settle brings the baskets and the popularity up to date.
 func (l *Log) settle() {
 	l.recent.grow(l.Items.Len())
 	if l.events != nil {
@@ -102,10 +104,10 @@ func (l *Log) settle() {
 		return
 	}
 	stale, sameDays := maps.Keys(l.customers.Changed), l.calendar.personal == l.isPersonal()
-	for customer := range stale {
+	for _, customer := range slices.Sorted(stale) {
 		formBaskets(l.customers.Events[customer])
 		for b := range basketsIn(l.customers.Events[customer]) {
-			sameDays = sameDays && l.calendar.covers(b.time())
+			sameDays = sameDays && (l.calendar.covers(b.time()) || l.addDay(b.time()))
 		}
 	}
 	if !sameDays {

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -24,55 +25,105 @@ type purchases struct {
 	// These are offsets in a row of the release's schema. The request's items are row[from:to].
 	at       schemas.EventLayout
 	from, to int
-	latest   float64 // the newest time in the table, as stored
-	tunedOn  int     // number of rows when the weights were chosen
 	// unavailable has one cache for the release's catalogue, and one for the log's.
 	unavailable struct{ shared, local unavailable.Cache }
+
+	table   *store.Store // may be nil
+	limit   int          // the row limit that applied when it was loaded
+	related bool         // whether the release can use the table's rows
+	latest  float64      // the newest time in the table, as stored
+	tunedOn int          // number of rows when the weights were chosen
+	// The index has the rows of `snapshot` and `posted`; see basketchanges.go. The snapshot stays open,
+	// so that replaced rows can be read. It is nil without a table, and after a failed update.
+	snapshot *store.Snapshot
+	posted   postedRows
+	closed   bool
 }
 
-// loadPurchases indexes a table's newest rows, up to `limit` unless that is 0, and chooses the
-// mixture's weights. The table may be nil.
-func loadPurchases(m *model.Model, table *store.Store, limit int, local bool) (*purchases, error) {
-	p := &purchases{Recommender: predictor.NewRecommender(m, basket.NewLog(m.Schema), local)}
+// newPurchases returns an empty index.
+func newPurchases(m *model.Model, local bool) *purchases {
+	p := &purchases{Recommender: predictor.NewRecommender(m, basket.NewLog(m.Schema), local),
+		schema: m.Schema, events: schemas.IsEventLog(m.Schema), at: schemas.EventPlaces(m.Schema),
+		posted: postedRows{}}
 	p.Log.Items.Private = looksPersonal
 	history := schemas.PurchaseHistory(m.Schema)
-	p.schema, p.events, p.at = m.Schema, schemas.IsEventLog(m.Schema), schemas.EventPlaces(m.Schema)
 	if !p.events {
 		p.at.Customer, _ = m.Schema.Place(history.By)
 	}
 	p.from, p.to = m.Schema.Place(history.Name)
-	if table == nil {
-		return p, nil
+	return p
+}
+
+// loadPurchases returns the index of a table, which the caller must close even after an error.
+func loadPurchases(m *model.Model, table *store.Store, limit int, local bool) (*purchases, error) {
+	p := newPurchases(m, local)
+	return p, p.load(table, limit, noPause)
+}
+
+// load indexes a table's newest rows, up to `limit` unless that is 0, and chooses the mixture's
+// weights. The table may be nil.
+func (p *purchases) load(table *store.Store, limit int, pause func() error) error {
+	if p.table, p.limit = table, limit; table == nil {
+		return nil
 	}
 	sn := table.Snapshot()
-	defer sn.Close()
+	p.snapshot = sn
 	own := sn.Schema()
-	if schemas.PurchaseHistory(own) == nil || !schemas.NewTerms(own, m.Schema).Related() {
-		return p, nil
+	p.related = schemas.PurchaseHistory(own) != nil && schemas.NewTerms(own, p.schema).Related()
+	if !p.related {
+		return nil
 	}
 	at := timePlace(own)
-	oldest, ties, err := oldestToLoad(sn, at, limit)
+	oldest, ties, err := oldestToLoad(sn, at, limit, pause)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	err = eachRow(sn, func(row schemas.Row) {
+	err = eachRow(sn, pause, func(row schemas.Row) {
 		if row[at] == oldest {
 			ties--
 		}
 		if row[at] > oldest || row[at] == oldest && ties >= 0 {
-			p.add(own, row)
+			p.add(own, row, at)
 		}
 	})
+	if err != nil {
+		return err
+	}
+	p.Pause = func() { _ = pause() } // tuning cannot be interrupted, so the error is read below
 	p.Tune()
-	p.tunedOn = p.Log.Len()
-	return p, err
+	p.Pause, p.tunedOn = nil, p.Log.Len()
+	if p.Local {
+		p.Log.Items.Catalogue() // so that no request builds it
+	}
+	return pause()
+}
+
+// hold replaces the index's snapshot.
+func (p *purchases) hold(sn *store.Snapshot) {
+	p.snapshot.Close()
+	if p.snapshot = sn; p.closed {
+		sn.Close()
+	}
+}
+
+// close releases the snapshot. The index, which may be nil, can still serve requests.
+func (p *purchases) close() {
+	if p != nil && p.snapshot != nil {
+		p.snapshot.Close()
+		p.closed = true
+	}
+}
+
+func rowsIn(sn *store.Snapshot) int {
+	return sn.Count(store.Train) + sn.Count(store.Validation) + sn.Count(store.Held) + sn.Waiting()
 }
 
 // oldestToLoad returns the oldest time among a table's newest `limit` rows, and how many of them
 // have that time. An export need not be sorted, so the stored order does not show this.
-func oldestToLoad(sn *store.Snapshot, at, limit int) (oldest float64, ties int, _ error) {
-	rows := sn.Count(store.Train) + sn.Count(store.Validation) + sn.Count(store.Held) + sn.Waiting()
-	if limit == 0 || rows <= limit {
+func oldestToLoad(
+	sn *store.Snapshot, at, limit int, pause func() error,
+) (oldest float64, ties int, _ error) {
+	if limit == 0 || rowsIn(sn) <= limit {
 		return math.Inf(-1), 0, nil
 	}
 	var times []float64
@@ -80,7 +131,7 @@ func oldestToLoad(sn *store.Snapshot, at, limit int) (oldest float64, ties int, 
 		slices.Sort(times)
 		times = slices.Delete(times, 0, max(len(times)-limit, 0))
 	}
-	err := eachRow(sn, func(row schemas.Row) {
+	err := eachRow(sn, pause, func(row schemas.Row) {
 		times = append(times, row[at])
 		if len(times) >= 2*limit {
 			keepNewest()
@@ -93,10 +144,10 @@ func oldestToLoad(sn *store.Snapshot, at, limit int) (oldest float64, ties int, 
 	return oldest, ties, err
 }
 
-func eachRow(sn *store.Snapshot, each func(schemas.Row)) error {
+func eachRow(sn *store.Snapshot, pause func() error, each func(schemas.Row)) error {
 	var batch store.Batch
 	for block := range sn.Blocks() {
-		if err := sn.ReadWithWaiting(block, &batch); err != nil {
+		if err := cmp.Or(pause(), sn.ReadWithWaiting(block, &batch)); err != nil {
 			return err
 		}
 		for i := range batch.Len() {
@@ -121,18 +172,29 @@ func timePlace(s *schemas.Schema) (at int) {
 	return at
 }
 
-func (p *purchases) add(own *schemas.Schema, row schemas.Row) {
+func (p *purchases) add(own *schemas.Schema, row schemas.Row, timeAt int) {
 	p.Log.Add(own, row, basket.Train)
-	if time := row[timePlace(own)]; time > p.latest {
-		p.latest = time
+	if row[timeAt] > p.latest {
+		p.latest = row[timeAt]
 	}
 }
 
-// outdated reports whether the index should be loaded again, because the setting for local sales
-// has changed or many rows were added. Loading chooses new weights, and applies the row limit.
-func (p *purchases) outdated(local bool) bool {
-	return p != nil && (p.Local != local || p.Log.Len() > p.tunedOn*5/4+1000)
+// change adds a row if sign is 1, and removes it if sign is -1. It reports whether that had an effect.
+func (p *purchases) change(own *schemas.Schema, row schemas.Row, sign int) bool {
+	before := p.Log.Len()
+	switch {
+	case !p.related || schemas.PurchaseHistory(own) == nil:
+	case sign > 0:
+		p.add(own, row, timePlace(own))
+	default:
+		p.Log.Remove(own, row)
+	}
+	return p.Log.Len() != before
 }
+
+// outgrown reports whether the index should be loaded again, because many rows were added. Loading
+// chooses new weights, and applies the row limit.
+func (p *purchases) outgrown() bool { return p.Log.Len() > p.tunedOn*5/4+1000 }
 
 // fillTime gives a request's row the current time if it has none, so that feedback becomes a new
 // basket.

@@ -22,9 +22,10 @@ import (
 // basketShop is a server with the basket recommender "toy" and its table "sales".
 type basketShop struct {
 	*Server
-	t     testing.TB
-	dir   string
-	model *model.Model
+	t      testing.TB
+	dir    string
+	header string // of the table's files
+	model  *model.Model
 }
 
 const salesHeader = "line,customer,at,item,units\n"
@@ -60,11 +61,19 @@ func newBasketShop(t testing.TB) *basketShop {
 
 // basketShopOf imports sales, and serves a model that is trained on them.
 func basketShopOf(t testing.TB, items []string, sales string) *basketShop {
-	s, own := &basketShop{t: t, dir: t.TempDir()}, salesSchema(items)
+	return trainedShop(t, salesSchema(items), salesHeader, sales)
+}
+
+func trainedShop(t testing.TB, own *schemas.Schema, header, sales string) *basketShop {
+	s, items := &basketShop{t: t, dir: t.TempDir(), header: header}, own.LabelColumn().Categories
+	recommend, view := model.RecommendBaskets, basket.View
+	if schemas.IsEventLog(own) {
+		recommend, view = model.RecommendEvents, basket.ViewEvents
+	}
 	s.open(own)
 	s.load(sales)
 	ids, m := len(items)+1, &model.Model{Name: "toy", Variant: "float32", Schema: own.WithoutKeys()}
-	spec, err := model.Head{Recommend: model.RecommendBaskets, Repeats: true}.Spec(
+	spec, err := model.Head{Recommend: recommend, Repeats: true}.Spec(
 		model.DefaultArchitecture(m.Schema), []int{20}, ids, ids)
 	s.must(err)
 	m.Network, err = spec.Compile()
@@ -76,11 +85,12 @@ func basketShopOf(t testing.TB, items []string, sales string) *basketShop {
 	s.must(err)
 	for range basket.Rounds {
 		var sum []int64
-		for _, n := range p.Log.Count(basket.View(m.Params, ids)) {
+		for _, n := range p.Log.Count(view(m.Params, ids)) {
 			sum = append(sum, int64(n))
 		}
-		basket.View(m.Params, ids).Advance(sum)
+		view(m.Params, ids).Advance(sum)
 	}
+	p.close()
 	s.model = m
 	s.Swap(m, 1, [32]byte{})
 	return s
@@ -108,7 +118,7 @@ func (s *basketShop) restart() {
 
 func (s *basketShop) load(sales string) (importID string) {
 	s.t.Helper()
-	done, err := s.deps.Tables.Main().Import(s.t.Context(), strings.NewReader(salesHeader+sales),
+	done, err := s.deps.Tables.Main().Import(s.t.Context(), strings.NewReader(s.header+sales),
 		store.Source{Name: "sales.csv"})
 	s.must(err)
 	return done.Import.ID
@@ -121,7 +131,7 @@ func (s *basketShop) post(route, body string) {
 	}
 }
 
-func (s *basketShop) send(sales string) { s.post("rows", salesHeader+sales) }
+func (s *basketShop) send(sales string) { s.post("rows", s.header+sales) }
 
 func (s *basketShop) buy(predictionID string, items ...any) {
 	s.t.Helper()

@@ -36,7 +36,8 @@ type extendedSchema struct {
 func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.own == own {
+	if w.own == own || release.Baskets && onlyGainedItems(w.own, own) {
+		w.own = own
 		return w.extended
 	}
 	w.own, w.extended = own, nil
@@ -62,6 +63,13 @@ func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 		}
 	}
 	return w.extended
+}
+
+// onlyGainedItems reports whether new items are all that distinguishes a purchase log's schema from
+// an older one. Comparing catalogues would stall requests, and feedback names its items anyway.
+func onlyGainedItems(old, own *schemas.Schema) bool {
+	listsItems := func(c *schemas.Column) bool { return c.Name == own.Label || c.Of == own.Label }
+	return sameExceptValues(old, own, listsItems) && own.LabelColumn().Max > old.LabelColumn().Max
 }
 
 // extendedSchemaOf returns a release's schema, extended with any further columns and values from

@@ -28,22 +28,42 @@ type histories struct {
 	// allowStale is true while Server.Forget is removing rows. Requests then use the outdated
 	// histories instead of waiting for a reload.
 	allowStale atomic.Bool
+	// These apply to a basket recommender; see basketupdates.go. `updating` is held while its index
+	// is changed or replaced, other than by posts. `rebuilding` is held while that happens at low
+	// priority. Acquire them in the order rebuilding, updating, lock.
+	rebuilding, updating sync.Mutex
+	maintenance          *maintenance
 
 	mu sync.Mutex // guards the fields below
 	// Once the histories are loaded, a basket recommender has `purchases`, and any other `holdings`.
 	holdings  *schemas.Holdings
 	purchases *purchases
 	table     *store.Store // table that the cached items came from, or nil
-	revision  uint64       // table revision that the cached items match
+	revision  uint64       // table revision that the holdings match
 	limit     int          // row limit that applied at the last load
+	retired   bool         // the release is no longer served
+}
+
+// maintenance connects histories to the goroutine of Server.maintainIndexes.
+type maintenance struct {
+	running atomic.Bool
+	due     chan struct{} // has capacity 1
+}
+
+func (m *maintenance) wake() {
+	select {
+	case m.due <- struct{}{}:
+	default:
+	}
 }
 
 // tableLock keeps a table consistent with the customer histories that recommenders hold in memory.
 // The server holds the lock while it adds feedback or rows to the table and the histories. It also
-// holds the lock while it loads the histories from the table.
+// holds the lock while it loads holdings from the table.
 type tableLock struct {
 	sync.Mutex
 	writing atomic.Bool
+	imports atomic.Int32 // number of calls of Server.Import in progress
 }
 
 func (s *Server) tableLockOf(schema *schemas.Schema) *tableLock {
@@ -78,7 +98,7 @@ func (s *Server) newHistories(m *model.Model) *histories {
 	}
 	s.recommenders.Store(int64(len(others) + 1))
 	h := &histories{schema: m.Schema, deps: &s.deps, lock: s.tableLockOf(m.Schema),
-		maxRows: s.HistoryRows}
+		maxRows: s.HistoryRows, maintenance: &s.maintenance}
 	if predictor.IsBaskets(m) {
 		h.baskets = m
 	}
@@ -105,26 +125,34 @@ func (h *histories) fresh() bool {
 	local := h.usesLocalSales()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if err != nil || !h.loaded() || h.table != table || h.limit != h.maxRows() ||
-		h.purchases.outdated(local) {
+	p, revision := h.purchases, h.revision
+	switch {
+	case err != nil || !h.loaded() || h.table != table || h.limit != h.maxRows():
 		return false
-	}
-	if table == nil {
+	case p != nil && (p.Local != local || p.outgrown() && !h.maintenance.running.Load()):
+		return false
+	case table == nil:
 		return true
+	case p != nil && p.snapshot == nil:
+		return false
+	case p != nil:
+		revision = p.snapshot.Revision()
 	}
-	behind := table.Revision() - h.revision
+	behind := table.Revision() - revision
 	return behind == 0 || behind == 1 && h.lock.writing.Load()
 }
 
 func (h *histories) loaded() bool { return h.holdings != nil || h.purchases != nil }
 
 // refresh reloads the customer histories if they are out of date. While Server.Forget is removing
-// rows, it keeps the old histories instead, so that requests are not blocked.
+// rows, it keeps the old histories instead, so that requests are not blocked. A basket recommender
+// also keeps them during Server.Import, and for the last requests to a replaced release.
 func (h *histories) refresh() error {
 	h.mu.Lock()
 	usable := h.loaded() && h.allowStale.Load()
+	mayLag := h.retired || h.lock.imports.Load() > 0
 	h.mu.Unlock()
-	if usable {
+	if usable || mayLag && h.followable() != nil {
 		return nil
 	}
 	return h.read()
@@ -135,6 +163,12 @@ func (h *histories) refresh() error {
 // directly.
 func (h *histories) read() error {
 	if h.fresh() {
+		return nil
+	}
+	if h.baskets != nil {
+		if err := h.readPurchases(); err != nil {
+			return fmt.Errorf("read histories: %w", err)
+		}
 		return nil
 	}
 	// Wait for any write in progress. A write stores a row first in the table and then in the
@@ -149,13 +183,7 @@ func (h *histories) read() error {
 	if table != nil {
 		revision = table.Revision()
 	}
-	var bought *purchases
-	switch {
-	case err != nil:
-	case h.baskets != nil:
-		holdings = nil
-		bought, err = loadPurchases(h.baskets, table, limit, h.usesLocalSales())
-	case table != nil:
+	if table != nil && err == nil {
 		holdings, err = table.NewestHoldings(h.schema, limit)
 	}
 	if err != nil {
@@ -163,7 +191,7 @@ func (h *histories) read() error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.holdings, h.purchases, h.table, h.revision, h.limit = holdings, bought, table, revision, limit
+	h.holdings, h.table, h.revision, h.limit = holdings, table, revision, limit
 	return nil
 }
 
@@ -218,6 +246,16 @@ func (h *histories) applyStored(
 	if h == nil || own.Name != h.schema.Name {
 		return
 	}
+	if h.baskets != nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		p := h.purchases
+		if p != nil && p.table == table &&
+			(!p.applyPosted(own, taken, before) && h.lock.imports.Load() == 0 || p.outgrown()) {
+			h.maintenance.wake()
+		}
+		return
+	}
 	terms, hidden := h.fromStore.between(own, h.schema), table.Suspended(own)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -225,23 +263,17 @@ func (h *histories) applyStored(
 		return
 	}
 	h.revision++
-	if terms == nil || h.purchases != nil && schemas.PurchaseHistory(own) == nil {
+	if terms == nil {
 		return
-	}
-	add := func(row schemas.Row) { h.holdings.Add(terms.Convert(row)) }
-	remove := func(row schemas.Row) { h.holdings.Remove(terms.Convert(row)) }
-	if h.purchases != nil {
-		add = func(row schemas.Row) { h.purchases.add(own, row) }
-		remove = func(row schemas.Row) { h.purchases.Log.Remove(own, row) }
 	}
 	for _, row := range taken.Before {
 		if !hidden(row) {
-			remove(row)
+			h.holdings.Remove(terms.Convert(row))
 		}
 	}
 	for _, row := range taken.After {
 		if !hidden(row) {
-			add(row)
+			h.holdings.Add(terms.Convert(row))
 		}
 	}
 }

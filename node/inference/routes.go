@@ -230,6 +230,7 @@ func (m *release) inputs() (inputs []Tensor) {
 //   - "ignored": the inputs that have no effect
 //   - "time": the input that also accepts dates
 //   - "item", "history": a recommender's label, and the input that lists items
+//   - "session", "customer", "search": those inputs of an event recommender
 //   - "image": the input that accepts PNG or JPEG files, which are resized to "image_shape"
 //   - "features": the datatype and shape of the tensor that can replace all inputs
 func (s *Server) properties(m *release) map[string]string {
@@ -265,6 +266,16 @@ func (s *Server) properties(m *release) map[string]string {
 	}
 	if history := schemas.PurchaseHistory(m.model.Schema); history != nil {
 		p["item"], p["history"] = history.Of, history.Name
+	}
+	for _, c := range m.model.Schema.Columns {
+		switch {
+		case c.Session:
+			p["session"] = c.Name
+		case c.Search:
+			p["search"] = c.Name
+		case c.Owner && schemas.IsEventLog(m.model.Schema):
+			p["customer"] = c.Name
+		}
 	}
 	if name := m.model.Schema.ImageInput(); name != "" {
 		shape, _ := json.Marshal(m.model.Schema.Input())

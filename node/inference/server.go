@@ -59,6 +59,7 @@ type Server struct {
 	// recommenders is the number of served recommender models. The row limit Deps.HistoryRows is
 	// divided among them.
 	recommenders atomic.Int64
+	maintenance  maintenance
 
 	mu      sync.Mutex // guards `skipped`, and serialises updates of `current`
 	skipped map[string]uint64
@@ -127,6 +128,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s.recent.maxBytes, s.images = deps.RememberedBytes, newImageLimiter(readers.Room{}.Bytes())
 	s.bodies, s.batches = newMemoryLimiters(deps.RequestBytes)
 	s.current.Store(&map[string]*release{})
+	s.maintenance.due = make(chan struct{}, 1)
 	if cfg.HTTP == "" {
 		// No port is open, so requests can arrive only through Handler, which adds the token
 		// itself. The token therefore does not need to be secret.
@@ -209,17 +211,17 @@ func (s *Server) serve() error {
 
 // Start serves until the returned function is called.
 func (s *Server) Start() (stop func()) {
-	if s.listener == nil {
-		return func() {}
+	stops := []func(){s.maintainIndexes()}
+	if s.listener != nil {
+		stops = append(stops, StartHTTP(s.deps.Log, "prediction server", s.http, s.serve))
 	}
-	stopHTTP := StartHTTP(s.deps.Log, "prediction server", s.http, s.serve)
-	if s.grpc == nil {
-		return stopHTTP
+	if s.grpc != nil {
+		stops = append(stops, s.grpc.start())
 	}
-	stopGRPC := s.grpc.start()
 	return func() {
-		stopGRPC()
-		stopHTTP()
+		for _, stop := range slices.Backward(stops) {
+			stop()
+		}
 	}
 }
 
@@ -336,15 +338,19 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release.predictor, _ = predictor.New(m)
 	release.outputSpecs = s.deps.Replies.add(release.predictor.Outputs())
 	// For a recommender, load the customers' past items. Do this as late as possible. If a row is
-	// stored between now and the moment when serving starts, all past items must be loaded again.
+	// stored between now and the moment when serving starts, they must be updated again.
 	release.histories = s.newHistories(m)
 	release.historyFeatures = s.newHistoryFeatures(m.Schema)
+	defer release.histories.update(noPause)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := maps.Clone(s.models())
 	release.unseen = new(unseenCounter)
 	if before := next[m.Name]; before != nil && before.model.Schema.Digest() == m.Schema.Digest() {
 		release.unseen = before.unseen
+	}
+	if before := next[m.Name]; before != nil {
+		defer before.histories.retire()
 	}
 	next[m.Name] = release
 	// Create the model's Prometheus counter now, with the value 0, so that monitoring sees the

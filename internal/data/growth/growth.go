@@ -87,6 +87,26 @@ func New(s *schemas.Schema) *Growth {
 		nulls: make([]nullWords, len(s.Columns))}
 }
 
+// Recycle gives a new Growth those indexes of a finished one that still apply. Indexing a large
+// catalogue takes much longer than reading a few rows. `finished` may be nil.
+func Recycle(g, finished *Growth) {
+	if finished == nil || len(finished.words) != len(g.words) ||
+		finished.schema.FoldWidth != g.schema.FoldWidth {
+		return
+	}
+	for k := range g.words {
+		c, old := &g.schema.Columns[k], &finished.schema.Columns[k]
+		if finished.words[k] == nil || c.Kind != old.Kind || len(c.Categories) != len(old.Categories) ||
+			schemas.Folds(g.schema, c) != schemas.Folds(finished.schema, old) {
+			continue
+		}
+		if len(c.Categories) > 0 && &c.Categories[0] == &old.Categories[0] ||
+			slices.Equal(c.Categories, old.Categories) {
+			g.words[k], finished.words[k] = finished.words[k], nil
+		}
+	}
+}
+
 // Schema returns the growing schema. It changes in place while values are read.
 func (g *Growth) Schema() *schemas.Schema { return g.schema }
 

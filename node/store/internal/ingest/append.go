@@ -89,6 +89,7 @@ func (im *Importer) Append(
 		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", im.table.Path(), err),
 			ErrNotImported)
 	}
+	im.lastGrowth.Store(b.growth)
 	b.TableWaiting = im.table.State().Waiting()
 	return b.Appended, nil
 }
@@ -143,6 +144,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 	b.src.CSV.Review, b.src.CSV.Batch = im.batchValidator(), true
 	in, limit := NewInput(ctx, r, b.src), min(maxBatchRows, max(maxBatchValues/schema.Values(), 1))
 	b.growth = growth.New(schema)
+	growth.Recycle(b.growth, im.lastGrowth.Swap(nil))
 	owners := im.table.NewGroupOwners(b.growth.Schema())
 	defer owners.Close()
 	b.Skipped, err = im.readRows(in, b.growth,

@@ -21,6 +21,9 @@
 package ingest
 
 import (
+	"sync/atomic"
+
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/table"
 )
@@ -31,6 +34,8 @@ type Importer struct {
 	served       func() []*schemas.Schema
 	hashed       hashedCounts
 	batchHistory batchHistory
+	// lastGrowth holds the previous batch's indexes of categories, for the next batch to take.
+	lastGrowth atomic.Pointer[growth.Growth]
 }
 
 // New returns an Importer for a table. `served` is an optional callback that returns the schemas of
