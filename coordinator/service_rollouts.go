@@ -157,8 +157,8 @@ func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) 
 		rel.Canary.Objection = why + "; use --force to promote it anyway"
 		return canary.Verdict{NoData: why}
 	}
-	// The outcomes of a basket recommender and a sequence model are not comparable.
-	if before, _ := s.Release(rel.Model, rel.Canary.After); before.IsBaskets() != r.IsBaskets() {
+	// The outcomes of recommenders of baskets, of events and of sequences are not comparable.
+	if before, _ := s.Release(rel.Model, rel.Canary.After); before.Log() != r.Log() {
 		for _, sum := range []*choirv1.ServingSum{rel.Canary.Own, rel.Canary.Before} {
 			sum.Examples, sum.Correct, sum.Loss = 0, 0, 0
 		}

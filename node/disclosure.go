@@ -117,10 +117,11 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 		} else if m.Weights[i] < m.Rows[i] {
 			rows += " in " + format.Count(m.Weights[i], "group")
 		}
-		if livequality.HasBaselines(m) {
+		if log := livequality.LogOf(m); log != nil {
 			of = "the served recommendations"
-			rows = fmt.Sprintf("%s (popularity %s, buy-again %s)", format.Count(m.Rows[i], "basket"),
-				format.Metric(float64(m.Popularity[i])), format.Metric(float64(m.BuyAgain[i])))
+			rows = fmt.Sprintf("%s (popularity %s, %s %s)", format.Count(m.Rows[i], log.Unit),
+				format.Metric(float64(m.Popularity[i])), log.Own.Name,
+				format.Metric(float64(m.BuyAgain[i])))
 		}
 		metricTexts = append(metricTexts, fmt.Sprintf("%s on %s up to %s",
 			format.Metric(float64(m.Values[i])), rows, date(m.Days[i])))

@@ -45,4 +45,7 @@ func (s *State) isFirstWithBacktest(r Release) bool {
 }
 
 // IsBaskets reports whether the release is a basket recommender, of purchases or of events.
-func (r *Release) IsBaskets() bool { return scorecard.LogOfKind(r.Label) != nil }
+func (r *Release) IsBaskets() bool { return r.Log() != nil }
+
+// Log returns the kind of log that a basket recommender predicts from, and nil for other models.
+func (r *Release) Log() *scorecard.Log { return scorecard.LogOfKind(r.Label) }

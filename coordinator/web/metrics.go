@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
 	"choir.example/model/task"
@@ -37,16 +38,15 @@ func metricValues(labelTask task.Task, e state.Evaluation) (all []metricValue) {
 }
 
 // metricColumns returns the metrics for a table. For a basket recommender, it keeps only those of
-// whole baskets. The release's standing shows the slices.
+// all baskets or events. The release's standing shows the slices.
 func metricColumns(labelTask task.Task, e state.Evaluation) []metricValue {
 	all := metricValues(labelTask, e)
-	if i := slices.IndexFunc(labelTask.Figures(), isBuyAgain); i >= 0 {
-		return all[:i+1]
+	if log := scorecard.LogOfTask(labelTask); log != nil {
+		isOwn := func(f task.Figure) bool { return f.Key == log.Own.Key }
+		return all[:slices.IndexFunc(labelTask.Figures(), isOwn)+1]
 	}
 	return all
 }
-
-func isBuyAgain(f task.Figure) bool { return f.Key == "buy_again" }
 
 // meanRatio formats the calibration metric that is shown for differentially private models: the
 // ratio of the mean prediction to the mean label.
@@ -119,8 +119,8 @@ func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []templa
 		}
 	}
 	rows := "validation splits"
-	if slices.ContainsFunc(all, isBuyAgain) {
-		rows = "newest baskets"
+	if log := scorecard.LogOfTask(labelTask); log != nil {
+		rows = log.Newest()
 	}
 	titles, last := metricValues(labelTask, latestEvaluation(rounds)), len(all)-1
 	for i := range lines {

@@ -147,8 +147,8 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 		if v != nil && v.Release > 0 && a.offlineFor(n) <= weekend {
 			v.logs.add(n.Name, m)
 		}
-		// The NDCG of next baskets must not be mixed with that of a sequence model.
-		if v != nil && len(m.Days) > 0 && livequality.HasBaselines(m) == v.release.IsBaskets() {
+		// The NDCG of next baskets must not be mixed with that of events or of a sequence model.
+		if v != nil && len(m.Days) > 0 && livequality.LogOf(m) == v.release.Log() {
 			v.series = append(v.series, livequality.NodeReport{Node: n.Name, Condition: m})
 			if a.isRecent(m.Days[len(m.Days)-1]) && m.Release <= v.Release {
 				v.LiveRelease = max(v.LiveRelease, m.Release)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
@@ -71,9 +72,10 @@ func (rs *Rounds) baseline(
 	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && (sameNetwork || native)
 	// Two recommenders cannot be compared if one recommends items that a customer already has and
 	// the other does not. They would be evaluated on different purchases. The same holds if only one
-	// of them predicts baskets.
+	// of them predicts baskets or events.
 	if p.Network.Repeats() != m.Network.Repeats() ||
-		p.Declared.Family.Baskets != family.Part(m.Network.Family()).Baskets {
+		p.Declared.Family.Baskets != family.Part(m.Network.Family()).Baskets ||
+		schemas.IsEventLog(p.Schema) != schemas.IsEventLog(m.Schema) {
 		b.Comparable = false
 	}
 	if grown, err := m.CarryOver(p.Schema, p.Network); err == nil && grown != m {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 
 	choirv1 "choir.example/proto/choir/v1"
@@ -85,8 +86,8 @@ func Assess(
 	value := *live.Value(metric.Key)
 	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
 		Millionths: int64(math.Round(min(value, 1e12) * 1e6))}
-	if recent[0].baskets {
-		a.Baselines = live.baselines()
+	if log := recent[0].log; log != nil {
+		a.Baselines = live.baselines(log)
 	}
 	a.Rows, a.Degradations = uint64(live.Rows), detectDegradations(metric, recent, value)
 	a.Scorecard = cards.message(metric.Key, rareClasses)
@@ -95,10 +96,10 @@ func Assess(
 
 // series holds the daily values of a metric that one node has reported, oldest first.
 type series struct {
-	node    string
-	report  *choirv1.ModelCondition
-	points  []point
-	baskets bool // see HasBaselines
+	node   string
+	report *choirv1.ModelCondition
+	points []point
+	log    *scorecard.Log // see LogOf
 	// baselines[i] is the node's usual level of the metric: the median of its daily values,
 	// excluding the latest spans[i] values. It is on a scale where higher is worse.
 	baselines [len(spans)]float64
@@ -123,11 +124,11 @@ func newSeries(n NodeReport, key string, today uint32) series {
 		return series{}
 	}
 	s := series{node: n.Node, report: m, points: make([]point, 0, len(m.GetDays())),
-		baskets: HasBaselines(m)}
+		log: LogOf(m)}
 	for i, day := range m.GetDays() {
 		value := float64(m.Values[i])
 		score := NewScore(key, value, int64(m.Rows[i]), float64(m.Weights[i]))
-		if s.baskets {
+		if s.log != nil {
 			score = score.WithBaselines(float64(m.Popularity[i]), float64(m.BuyAgain[i]))
 		}
 		if day <= today+1 {

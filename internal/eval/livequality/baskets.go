@@ -3,6 +3,7 @@ package livequality
 import (
 	"math"
 
+	"choir.example/internal/eval/scorecard"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -29,8 +30,17 @@ func HasBaselines(m *choirv1.ModelCondition) bool {
 	return ok
 }
 
-func (s Score) baselines() []*choirv1.Figure {
+// LogOf returns the kind of log that a report's points were measured on, or nil if it is not about a
+// basket recommender.
+func LogOf(m *choirv1.ModelCondition) *scorecard.Log {
+	if !HasBaselines(m) {
+		return nil
+	}
+	return scorecard.LogIf(m.Events)
+}
+
+func (s Score) baselines(log *scorecard.Log) []*choirv1.Figure {
 	mean := func(sum float64) int64 { return int64(math.Round(1e6 * sum / s.Weight)) }
 	return []*choirv1.Figure{{Key: "popularity", Title: "popularity", Millionths: mean(s.Popularity)},
-		{Key: "buy_again", Title: "buy-again", Millionths: mean(s.BuyAgain)}}
+		{Key: log.Own.Key, Title: log.Own.Name, Millionths: mean(s.BuyAgain)}}
 }

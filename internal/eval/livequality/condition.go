@@ -75,6 +75,7 @@ func sanitizeModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
 	}
 	n := min(len(m.GetDays()), len(m.GetRows()), len(m.GetWeights()), len(m.GetValues()))
 	baselines := HasBaselines(m)
+	out.Events = baselines && m.Events
 	for i := max(n-MaxPoints, 0); i < n; i++ {
 		value, kept := float64(m.Values[i]), len(out.Days)
 		if !(value >= 0) || math.IsInf(value, 0) || value > 1 && !isErrorMetric(out.Metric) ||

@@ -22,7 +22,7 @@ const (
 // describe a personal model, so it must stay on the node.
 type Headline struct {
 	Source       string            `json:"source"`
-	Rows         int64             `json:"rows,omitempty"` // only for live rows or baskets
+	Rows         int64             `json:"rows,omitempty"` // only if live, or for a recommender
 	Metric       string            `json:"metric"`         // a key, such as auc
 	Title        string            `json:"title"`
 	Served       float64           `json:"value"`
@@ -33,6 +33,7 @@ type Headline struct {
 	AveragePrecision  float64 `json:"average_precision,omitempty"`
 	BaselinePrecision float64 `json:"baseline_precision,omitempty"`
 	Baskets           bool    `json:"baskets,omitempty"` // true if Rows counts baskets
+	Events            bool    `json:"events,omitempty"`  // true if Rows counts predicted events
 	// Logged is true if a live metric scores logged predictions, and false if it scores imported rows.
 	// OpenShare is the fraction of the same days' predictions that have no outcome yet.
 	Logged    bool    `json:"logged,omitempty"`
@@ -55,6 +56,14 @@ func NewHeadline(source string, kind schemas.Kind, m *choirv1.Scorecard) *Headli
 	return h
 }
 
+// Log returns the kind of log of a basket recommender, and nil for other models.
+func (h Headline) Log() *scorecard.Log {
+	if !h.Baskets && !h.Events {
+		return nil
+	}
+	return scorecard.LogIf(h.Events)
+}
+
 // String formats the headline as one line.
 func (h Headline) String() string {
 	own, base := format.MetricPair(h.Served, h.Baseline)
@@ -63,8 +72,8 @@ func (h Headline) String() string {
 		own, base = format.MetricPair(h.AveragePrecision, h.BaselinePrecision)
 		text += fmt.Sprintf(", average precision %s, baseline %s", own, base)
 	}
-	if h.Baskets {
-		unit = "basket"
+	if log := h.Log(); log != nil {
+		unit = log.Unit
 	}
 	switch {
 	case h.Logged:

@@ -1,15 +1,19 @@
 package scorecard
 
 import (
+	"slices"
+
 	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Log describes how the recommender of one kind of log is evaluated, and in which words.
 type Log struct {
 	Kind   schemas.Kind    // see task.ByKind
 	Unit   string          // what is predicted, in the singular
+	Rows   string          // what the log's rows are, in the plural
 	Person string          // whose history it is predicted from
 	Own    *BasketBaseline // the baseline that lists that history
 	Slices []Slice         // the first has all cases
@@ -20,7 +24,8 @@ type Log struct {
 }
 
 // PurchaseLog describes the prediction of a customer's next basket.
-var PurchaseLog = &Log{Kind: basket.Kind, Unit: "basket", Person: "customer", Own: BuyAgain,
+var PurchaseLog = &Log{Kind: basket.Kind, Unit: "basket", Rows: "purchases", Person: "customer",
+	Own: BuyAgain,
 	Slices: []Slice{
 		{Key: "whole_baskets", Title: "whole baskets", Phrase: "whole baskets",
 			Baselines: []*BasketBaseline{Popularity, BuyAgain}, score: everyCase, sum: basket.SumServed},
@@ -39,7 +44,8 @@ var PurchaseLog = &Log{Kind: basket.Kind, Unit: "basket", Person: "customer", Ow
 }
 
 // EventLog describes the prediction of a visitor's next item or purchase.
-var EventLog = &Log{Kind: basket.EventKind, Unit: "event", Person: "visitor", Own: RecentlyViewed,
+var EventLog = &Log{Kind: basket.EventKind, Unit: "event", Rows: "events", Person: "visitor",
+	Own: RecentlyViewed,
 	Slices: []Slice{
 		{Key: "all_events", Title: "all events", Phrase: "all events",
 			Baselines: eventBaselines, score: everyCase, sum: basket.SumServed},
@@ -74,30 +80,43 @@ func newItems(to string) Slice {
 		score: func(o basket.Outcome) (float64, bool) { return o.ServedNew, o.HasNew }}
 }
 
-// LogOf returns the kind of log that a basket recommender's schema describes. s may be nil.
-func LogOf(s *schemas.Schema) *Log {
-	if schemas.IsEventLog(s) {
+// LogIf returns EventLog if events is true, and otherwise PurchaseLog.
+func LogIf(events bool) *Log {
+	if events {
 		return EventLog
 	}
 	return PurchaseLog
 }
 
+// LogOf returns the kind of log that a basket recommender's schema describes. s may be nil.
+func LogOf(s *schemas.Schema) *Log { return LogIf(schemas.IsEventLog(s)) }
+
 // LogOfSums returns the kind of log that the totals of basket.Sum come from.
-func LogOfSums(sums []int64) *Log {
-	if len(sums) > basket.SumsLen {
-		return EventLog
-	}
-	return PurchaseLog
-}
+func LogOfSums(sums []int64) *Log { return LogIf(len(sums) > basket.SumsLen) }
 
 // LogOfKind returns the log with the given Kind, or nil for any other kind of label.
 func LogOfKind(kind schemas.Kind) *Log {
 	return map[schemas.Kind]*Log{PurchaseLog.Kind: PurchaseLog, EventLog.Kind: EventLog}[kind]
 }
 
-// LogOfMetric returns the log whose Own baseline has the given key, or nil.
-func LogOfMetric(key string) *Log {
-	return map[string]*Log{PurchaseLog.Own.Key: PurchaseLog, EventLog.Own.Key: EventLog}[key]
+// LogOfFigures returns the log whose Own baseline is among the metrics, or nil.
+func LogOfFigures(all []*choirv1.Figure) *Log {
+	for _, l := range []*Log{PurchaseLog, EventLog} {
+		if slices.ContainsFunc(all, func(f *choirv1.Figure) bool { return f.GetKey() == l.Own.Key }) {
+			return l
+		}
+	}
+	return nil
+}
+
+// LogOfTask returns the log whose Task is t, or nil.
+func LogOfTask(t task.Task) *Log {
+	for _, l := range []*Log{PurchaseLog, EventLog} {
+		if slices.ContainsFunc(t.Figures(), func(f task.Figure) bool { return f.Key == l.Own.Key }) {
+			return l
+		}
+	}
+	return nil
 }
 
 // Task returns the task that computes metrics from the log's totals.

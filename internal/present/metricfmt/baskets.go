@@ -1,98 +1,132 @@
 package metricfmt
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 
 	"choir.example/internal/basket"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
-	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Baskets holds the NDCG@10 of a basket recommender and its baselines, as text or JSON.
 type Baskets struct {
 	All   BasketSlice `json:"all"`
-	New   BasketSlice `json:"new_items,omitzero"`     // items that are new to the customer
+	Next  BasketSlice `json:"next_item,omitzero"`     // only in an event log with purchases
+	New   BasketSlice `json:"new_items,omitzero"`     // items that are new to the customer or session
 	Short BasketSlice `json:"short_history,omitzero"` // see basket.ShortHistory
+	// Only an event log has these two.
+	Repeated  BasketSlice `json:"repeated_items,omitzero"`
+	Purchases BasketSlice `json:"purchases,omitzero"`
 
 	Verdict scorecard.Verdict `json:"verdict,omitempty"`
 }
 
-// BasketSlice holds means over the same baskets.
+// BasketSlice holds means over the same cases. A purchase log sets Baskets and BuyAgain, and an
+// event log sets Events and RecentlyViewed.
 type BasketSlice struct {
-	Baskets    int64    `json:"baskets"`
+	Baskets    int64    `json:"baskets,omitempty"`
+	Events     int64    `json:"events,omitempty"`
 	Served     float64  `json:"served"`
-	Local      *float64 `json:"local,omitempty"` // with a model of one node's purchases
+	Local      *float64 `json:"local,omitempty"` // with a model of one node's log
 	Popularity float64  `json:"popularity"`
-	BuyAgain   *float64 `json:"buy_again,omitempty"` // nil for new items
+	// Both are nil for new items.
+	BuyAgain       *float64 `json:"buy_again,omitempty"`
+	RecentlyViewed *float64 `json:"recently_viewed,omitempty"`
 }
 
-// BasketsOf converts the totals of basket.Sum. It returns nil if there are no baskets.
-func BasketsOf(baskets int64, sums []int64) *Baskets {
-	if baskets <= 0 {
+// BasketsOf converts the totals of basket.Sum. It returns nil if there are no cases.
+func BasketsOf(cases int64, sums []int64) *Baskets {
+	if cases <= 0 {
 		return nil
 	}
-	var s [basket.SumsLen]int64
-	copy(s[:], sums)
-	return &Baskets{sliceOf(baskets*basket.SumUnit, s[:basket.SumNew]),
-		sliceOf(s[basket.SumNew], s[basket.SumNewServed:basket.SumShort]),
-		sliceOf(s[basket.SumShort], s[basket.SumShortServed:]),
-		scorecard.BasketSumsVerdict(baskets, sums)}
+	b, log := &Baskets{Verdict: scorecard.BasketSumsVerdict(cases, sums)}, scorecard.LogOfSums(sums)
+	for i, to := range b.slicesOf(log) {
+		if part := log.Slices[i]; part.Shown(cases, sums) {
+			count, ndcg := part.Totals(cases, sums)
+			*to = sliceOf(log, count/basket.SumUnit, ndcg)
+		}
+	}
+	return b
 }
 
-// sliceOf divides the sums for the model, popularity and, if present, buy-again.
-func sliceOf(count int64, sums []int64) BasketSlice {
-	if count < basket.SumUnit {
-		return BasketSlice{}
+// sliceOf divides the sums for the model, popularity and, if present, the log's own baseline.
+func sliceOf(log *scorecard.Log, count int64, sums []int64) (s BasketSlice) {
+	if count == 0 {
+		return s
 	}
-	mean := func(i int) float64 { return float64(sums[i]/(count/basket.SumUnit)) / basket.SumUnit }
-	s := BasketSlice{Baskets: count / basket.SumUnit, Served: mean(0), Popularity: mean(1)}
+	mean := func(i int) float64 { return float64(sums[i]/count) / basket.SumUnit }
+	var own *float64
 	if len(sums) > 2 {
-		s.BuyAgain = new(mean(2))
+		own = new(mean(2))
+	}
+	s.Served, s.Popularity = mean(0), mean(1)
+	if log == scorecard.EventLog {
+		s.Events, s.RecentlyViewed = count, own
+	} else {
+		s.Baskets, s.BuyAgain = count, own
 	}
 	return s
 }
 
-// Slices returns the slices in the order of the fields.
-func (b *Baskets) Slices() []*BasketSlice { return []*BasketSlice{&b.All, &b.New, &b.Short} }
+// Log returns the kind of log that was evaluated, or nil if b is nil.
+func (b *Baskets) Log() *scorecard.Log {
+	if b == nil {
+		return nil
+	}
+	return b.All.log()
+}
 
-// Lines returns the heading, and an indented line for each slice that has baskets.
+// Slices returns the slices in the order of the log's.
+func (b *Baskets) Slices() []*BasketSlice { return b.slicesOf(b.Log()) }
+
+func (b *Baskets) slicesOf(log *scorecard.Log) []*BasketSlice {
+	if log == scorecard.EventLog {
+		return []*BasketSlice{&b.All, &b.Next, &b.New, &b.Repeated, &b.Purchases}
+	}
+	return []*BasketSlice{&b.All, &b.New, &b.Short}
+}
+
+// Lines returns the heading, and an indented line for each slice that has cases.
 func (b *Baskets) Lines(heading string) []string {
 	lines := []string{heading + ":"}
 	// The slices coincide if no basket has a history, as with receipts.
 	all := b.All
 	all.BuyAgain = nil
-	if b.Short.Baskets == all.Baskets && all.String() == b.New.String() {
+	if b.Short.Count() == all.Count() && all.String() == b.New.String() {
 		return append(lines, "  all baskets: "+all.String())
 	}
-	for i, name := range []string{"whole baskets:", "new items:", "short histories:"} {
-		if s := b.Slices()[i]; s.Baskets > 0 {
-			lines = append(lines, fmt.Sprintf("  %-16s %s", name, s))
+	for i, part := range b.Log().Slices {
+		if s := b.Slices()[i]; s.Count() > 0 {
+			line := fmt.Sprintf("  %-16s %s", part.Phrase+":", s)
+			if part.ReportOnly {
+				line += "; not part of the verdict"
+			}
+			lines = append(lines, line)
 		}
 	}
 	return lines
 }
 
+// Count returns the number of baskets or events.
+func (s BasketSlice) Count() int64 { return s.Baskets + s.Events }
+
+// Own returns the result of the log's own baseline, or nil.
+func (s BasketSlice) Own() *float64 { return cmp.Or(s.BuyAgain, s.RecentlyViewed) }
+
+func (s BasketSlice) log() *scorecard.Log { return scorecard.LogIf(s.Events > 0) }
+
 func (s BasketSlice) String() string {
-	text, names := "", []string{"served ", ", local model ", ", popularity ", ", buy-again "}
-	for i, value := range []*float64{&s.Served, s.Local, &s.Popularity, s.BuyAgain} {
+	text := ""
+	names := []string{"served ", ", local model ", ", popularity ", ", " + s.log().Own.Name + " "}
+	for i, value := range []*float64{&s.Served, s.Local, &s.Popularity, s.Own()} {
 		if value != nil {
 			text += names[i] + format.Metric(*value)
 		}
 	}
-	return text + " (" + format.Count(s.Baskets, "basket") + ")"
+	return text + " (" + format.Count(s.Count(), s.log().Unit) + ")"
 }
 
-// IsBaskets reports whether the metrics are a basket recommender's. Standing shows those.
-func (q Quality) IsBaskets() bool {
-	return slices.ContainsFunc(q.Figures, func(f *choirv1.Figure) bool { return f.Key == "buy_again" })
-}
-
-// These are the fixes for a basket recommender that is at or below a baseline.
-const (
-	basketsAtBaselineFix = "check that the customer column identifies returning customers, import " +
-		"a longer history, and train again"
-	basketsBelowBaselineFix = "train again on current purchases, with all items in the schema; if " +
-		"the job or a node sets personalise: false, remove that so that nodes can use their recent sales"
-)
+// Log returns the kind of log of a basket recommender, whose metrics Standing shows. It returns nil
+// for other models.
+func (q Quality) Log() *scorecard.Log { return scorecard.LogOfFigures(q.Figures) }

@@ -96,10 +96,11 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 	for _, f := range m.LiveBaselines {
 		h.offerBaseline(f.Title, valueOf(f))
 	}
-	// Live baskets have no slices, so they can show only that a recommender fails.
-	if h.Baseline != nil && scorecard.IsBelowBaseline(*h.Value, *h.Baseline, int64(m.LiveRows)) {
-		h.Verdict, h.fix = scorecard.NotBetter, basketsBelowBaselineFix
-		h.reason = reasons.New(reasons.BelowBaseline, h.BaselineName, "live baskets").String()
+	// A recommender's live metrics have no slices, so they can show only that it fails.
+	log := scorecard.LogOfFigures(m.LiveBaselines)
+	if log != nil && scorecard.IsBelowBaseline(*h.Value, *h.Baseline, int64(m.LiveRows)) {
+		h.Verdict, h.fix = scorecard.NotBetter, log.BelowBaselineFix
+		h.reason = reasons.New(reasons.BelowBaseline, h.BaselineName, "live "+log.Unit+"s").String()
 	}
 	if c := m.LiveScorecard; c != nil {
 		h = cardResult(c, baselineName(c), rows)
@@ -120,10 +121,11 @@ func latestResult(m *choirv1.ModelOverview) Headline {
 	return h
 }
 
-func backtestResult(t *choirv1.Backtest, baskets bool) Headline {
+// backtestResult converts the result of choir try. log is nil except for a basket recommender.
+func backtestResult(t *choirv1.Backtest, log *scorecard.Log) Headline {
 	rows := format.Count(t.Rows, "later row")
-	if baskets {
-		rows = format.Count(t.Rows, "later basket")
+	if log != nil {
+		rows = format.Count(t.Rows, "later "+log.Unit)
 	}
 	if t.From != "" {
 		rows += " from " + t.From
@@ -133,9 +135,9 @@ func backtestResult(t *choirv1.Backtest, baskets bool) Headline {
 		Verdict: t.Verdict, AveragePrecision: t.AveragePrecision,
 		BaselinePrecision: t.BaselinePrecision}, "the best prediction without a model", rows)
 	h.Source, h.where = "backtest", "on "+rows
-	if baskets && h.fix != "" {
-		h.fix = basketsAtBaselineFix
-	} else if !baskets && h.Verdict == unknown {
+	if log != nil && h.fix != "" {
+		h.fix = log.AtBaselineFix
+	} else if log == nil && h.Verdict == unknown {
 		h.where += ", possibly without personalisation"
 	}
 	return h

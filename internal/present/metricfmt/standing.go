@@ -31,7 +31,7 @@ type baselineView struct {
 	Metric  string   `json:"metric,omitempty"`
 	Model   *float64 `json:"model"`           // the release's value of the metric
 	Value   *float64 `json:"value"`           // the baseline's value on the same rows
-	Split   string   `json:"split,omitempty"` // random, public or newest_baskets
+	Split   string   `json:"split,omitempty"` // random, public, newest_baskets or newest_events
 	fix     string   // empty unless the verdict calls for a warning
 }
 
@@ -61,7 +61,7 @@ func StandingOfModel(m *choirv1.ModelOverview) Standing {
 	if t := m.Standing.GetBacktest(); t != nil {
 		s.Backtest = &backtestView{t.Metric, float64(t.Value) / 1e6, float64(t.Baseline) / 1e6,
 			t.Rows, t.From}
-		h := backtestResult(t, s.Baskets != nil)
+		h := backtestResult(t, s.Baskets.Log())
 		if m.Standing.First {
 			results = append(results, h)
 		} else {
@@ -92,9 +92,9 @@ func validationStanding(s *choirv1.Standing) Standing {
 	case why == nil:
 		b.Verdict = "better"
 	case why.Is(reasons.BelowBaseline):
-		b.Verdict, b.fix = "not_better", basketsBelowBaselineFix
+		b.Verdict, b.fix = "not_better", BaselineFix(baskets.Log(), true)
 	case why.Is(reasons.AtBaseline):
-		b.Verdict, b.fix = "not_better", BaselineFix(baskets != nil, false)
+		b.Verdict, b.fix = "not_better", BaselineFix(baskets.Log(), false)
 	case why.Is(reasons.TooFewPeriods): // as after concept drift; it passes without a fix
 		b.Verdict = "too_few_rows"
 	case why.Is(reasons.TooFewEvaluated) && s.Public:
@@ -104,7 +104,7 @@ func validationStanding(s *choirv1.Standing) Standing {
 	}
 	switch {
 	case baskets != nil:
-		b.Split = "newest_baskets"
+		b.Split = "newest_" + baskets.Log().Unit + "s"
 	case s.GetRandomSplit():
 		b.Split = "random"
 	case s.GetPublic():
@@ -117,9 +117,9 @@ func (s Standing) validationResult(m *choirv1.ModelOverview) Headline {
 	b, h, rows := s.Baseline, figureResult(m.Standing.GetMetric()), "pooled validation rows"
 	switch c := m.Standing.GetScorecard(); {
 	case s.Baskets != nil:
-		rows = "each node's newest baskets"
+		rows = "each node's " + s.Baskets.Log().Newest()
 		h.offerBaseline("popularity", b.Value)
-		h.offerBaseline("buy-again", s.Baskets.All.BuyAgain)
+		h.offerBaseline(s.Baskets.Log().Own.Name, s.Baskets.All.Own())
 	case c != nil:
 		rows = "validation rows"
 		h = cardResult(c, baselineName(c), rows)
@@ -149,15 +149,13 @@ func (s Standing) AdviseForDevices() {
 const baselineFix = "do not rely on its predictions; add rows, or columns that say more about " +
 	"the label, and train again"
 
-// BaselineFix returns the advice for a model or basket recommender that does not beat its baseline.
-func BaselineFix(baskets, below bool) string {
-	switch {
-	case !baskets:
+// BaselineFix returns the advice for a model that does not beat its baseline. log is nil except for
+// a basket recommender.
+func BaselineFix(log *scorecard.Log, below bool) string {
+	if log == nil {
 		return baselineFix
-	case below:
-		return basketsBelowBaselineFix
 	}
-	return basketsAtBaselineFix
+	return log.Fix(below)
 }
 
 func valueOf(f *choirv1.Figure) *float64 {

@@ -3,6 +3,7 @@ package rollout
 import (
 	"fmt"
 
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 )
 
@@ -23,5 +24,5 @@ func DescribeEvaluationData(nodes, rows int64, newest bool) string {
 		format.Count(nodes, "node"))
 }
 
-// NewestBaskets replaces DescribeEvaluationData for a basket recommender.
-const NewestBaskets = "measured on each node's newest baskets"
+// DescribeNewest replaces DescribeEvaluationData for a basket recommender.
+func DescribeNewest(log *scorecard.Log) string { return "measured on each node's " + log.Newest() }

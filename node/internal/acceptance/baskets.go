@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/present/metricfmt"
@@ -36,6 +37,7 @@ func (e *Evaluator) Recommender(m *model.Model, log *basket.Log, b Basis) *baske
 // sameTargets reports false if a basket recommender and another model predict different purchases.
 func sameTargets(a, b *model.Model) bool {
 	return predictor.IsBaskets(a) == predictor.IsBaskets(b) &&
+		schemas.IsEventLog(a.Schema) == schemas.IsEventLog(b.Schema) &&
 		(!predictor.IsBaskets(a) || a.Network.Repeats() == b.Network.Repeats())
 }
 
@@ -62,7 +64,7 @@ func (e *Evaluator) compareOnBaskets(
 		return nil, len(now), nil
 	}
 	was, is := basketMetrics(before), basketMetrics(now)
-	found := &regression{basketMetric, "newest baskets", was.All.Served, is.All.Served, ""}
+	found := &regression{basketMetric, is.Log().Newest(), was.All.Served, is.All.Served, ""}
 	if was.New.Served-is.New.Served > found.was-found.is {
 		found.title, found.was, found.is = basketMetric+" for new items", was.New.Served, is.New.Served
 	}
@@ -176,7 +178,7 @@ func (e *Evaluator) validateBaskets(
 	local := basket.NewRecommender(basket.Fit(log), log, served.Options)
 	local.Pause = served.Pause
 	for i, s := range basketMetrics(local.Validate()).Slices() {
-		if s.Baskets > 0 {
+		if s.Count() > 0 {
 			found.Slices()[i].Local = &s.Served
 		}
 	}

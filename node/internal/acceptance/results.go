@@ -53,14 +53,15 @@ func (w Result) Headline() *livequality.Headline {
 	return w.SharedLine
 }
 
-// BasketHeadline returns a recommender's result on whole baskets, beside the stronger baseline.
+// BasketHeadline returns a recommender's result on all its cases, beside the stronger baseline.
 func BasketHeadline(source string, b *metricfmt.Baskets) *livequality.Headline {
-	f := scorecard.BasketFigures()[0]
-	h := &livequality.Headline{Source: source, Rows: b.All.Baskets, Baskets: true, Metric: f.Key,
-		Title: f.Title, Served: b.All.Served, Baseline: b.All.Popularity, BaselineName: "popularity",
-		Verdict: b.Verdict}
-	if again := b.All.BuyAgain; again != nil && *again > h.Baseline {
-		h.Baseline, h.BaselineName = *again, "buy-again"
+	log := b.Log()
+	h := &livequality.Headline{Source: source, Rows: b.All.Count(), Metric: log.Figures[0].Key,
+		Baskets: log == scorecard.PurchaseLog, Events: log == scorecard.EventLog,
+		Title: log.Figures[0].Title, Served: b.All.Served, Baseline: b.All.Popularity,
+		BaselineName: scorecard.Popularity.Name, Verdict: b.Verdict}
+	if own := b.All.Own(); own != nil && *own > h.Baseline {
+		h.Baseline, h.BaselineName = *own, log.Own.Name
 	}
 	return h
 }
@@ -200,8 +201,8 @@ func (w *results) largest() map[string]Size {
 // (release 2)". A basket recommender takes several lines.
 func (w Result) String() string {
 	if w.Baskets != nil {
-		return strings.Join(w.Baskets.Lines(fmt.Sprintf(
-			"%s: %s of release %d on this node's newest baskets", w.Model, w.Metric, w.Release)), "\n")
+		return strings.Join(w.Baskets.Lines(fmt.Sprintf("%s: %s of release %d on this node's %s",
+			w.Model, w.Metric, w.Release, w.Baskets.Log().Newest())), "\n")
 	}
 	var parts []string
 	if w.Local != nil {

@@ -54,7 +54,7 @@ func (w *Monitor) alertsOf(
 	if line, note := w.verdict(h, periods, validation); hasVerdict(line, scorecard.NotBetter) {
 		all = append(all, alerts.Alert{Code: overview.Baseline, Model: m.Model,
 			Text: m.Model + ": " + line.String(),
-			Fix:  note + metricfmt.BaselineFix(line.Baskets, line.Served < line.Baseline) + askOperator})
+			Fix:  note + metricfmt.BaselineFix(line.Log(), line.Served < line.Baseline) + askOperator})
 	}
 	return all
 }

@@ -16,28 +16,34 @@ import (
 	"choir.example/node/internal/examples"
 )
 
-// maxBaskets is the maximum number of a day's baskets in one evaluation.
+// maxBaskets is the maximum number of a day's baskets or events in one evaluation.
 const maxBaskets = 2000
 
 // basketTotals holds the totals of basket.Sum.
 type basketTotals struct {
-	Count int64                 `json:"count"`
-	Hits  int64                 `json:"hits"` // baskets with a recommended item
-	Sums  [basket.SumsLen]int64 `json:"sums"`
+	Count int64   `json:"count"`
+	Hits  int64   `json:"hits"` // baskets with a recommended item
+	Sums  []int64 `json:"sums"` // never modified
 }
+
+// IsZero lets JSON omit the totals of other models.
+func (t basketTotals) IsZero() bool { return t.Count == 0 }
 
 func (t basketTotals) plus(o basketTotals) basketTotals {
 	t.Count, t.Hits = t.Count+o.Count, t.Hits+o.Hits
+	sums := make([]int64, max(len(t.Sums), len(o.Sums)))
+	copy(sums, t.Sums)
 	for i, sum := range o.Sums {
-		t.Sums[i] += sum
+		sums[i] += sum
 	}
+	t.Sums = sums
 	return t
 }
 
-func (t basketTotals) metrics() *metricfmt.Baskets { return metricfmt.BasketsOf(t.Count, t.Sums[:]) }
+func (t basketTotals) metrics() *metricfmt.Baskets { return metricfmt.BasketsOf(t.Count, t.Sums) }
 
-// measureBaskets is scorer.measure for a basket recommender. Each basket is one outcome. A basket
-// that began before the position `after` is skipped, so none is counted twice.
+// measureBaskets is scorer.measure for a basket recommender. Each basket or event is one outcome.
+// A basket that began before the position `after` is skipped, so none is counted twice.
 func (g *scorer) measureBaskets(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (Period, error) {
@@ -54,10 +60,9 @@ func (g *scorer) measureBaskets(
 	served := g.evaluator.Recommender(g.release, log, g.evaluator.Basis(g.release.Name))
 	served.Tune()
 	sum := basket.Sum(served.TestRecent(maxBaskets))
-	p.Baskets = basketTotals{Count: sum.Examples, Hits: sum.Correct}
-	copy(p.Baskets.Sums[:], sum.Sums)
+	p.Baskets = basketTotals{Count: sum.Examples, Hits: sum.Correct, Sums: sum.Sums}
 	if m := p.Baskets.metrics(); m != nil {
-		p.Shared = livequality.ScoreOf(g.Task, &sum).WithBaselines(m.All.Popularity, *m.All.BuyAgain)
+		p.Shared = livequality.ScoreOf(g.Task, &sum).WithBaselines(m.All.Popularity, *m.All.Own())
 	}
 	return p, from.Err()
 }

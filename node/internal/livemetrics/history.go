@@ -19,8 +19,9 @@ type history struct {
 	Periods []Period      `json:"periods"`
 	Metric  string        `json:"metric"` // key of the metric in Periods, such as auc
 	Title   string        `json:"title"`  // display name of the metric
-	// Baskets is true if the metric is a basket recommender's.
+	// Baskets is true if the metric is a basket recommender's, and Events if it has an event log.
 	Baskets bool `json:"baskets,omitempty"`
+	Events  bool `json:"events,omitempty"`
 	// Imports maps the id of each recent import to the range of days on which it added rows. If an
 	// import is deleted, the results for those days are removed.
 	Imports map[string]dayRange `json:"imports,omitempty"`
@@ -84,9 +85,9 @@ type dayRange struct{ First, Last time.Time }
 
 func (d dayRange) contains(t time.Time) bool { return !t.Before(d.First) && !t.After(d.Last) }
 
-func (h *history) setMetric(f task.Figure, baskets bool) {
-	if h.Metric != f.Key || h.Baskets != baskets {
-		h.Metric, h.Title, h.Periods, h.open = f.Key, f.Title, nil, nil
+func (h *history) setMetric(f task.Figure, baskets, events bool) {
+	if h.Metric != f.Key || h.Baskets != baskets || h.Events != events {
+		h.Metric, h.Title, h.Periods, h.open, h.Events = f.Key, f.Title, nil, nil, events
 		h.Points, h.Pending, h.Baskets, h.Log = nil, point{}, baskets, logResults{}
 	}
 }

@@ -26,7 +26,7 @@ type Later struct {
 	// LeftOut is the number of rows that were skipped because one of the compared models did not
 	// exist when they arrived.
 	LeftOut int64 `json:"left_out,omitempty"`
-	// Baskets holds all metrics of a basket recommender. Rows then counts baskets.
+	// Baskets holds all metrics of a basket recommender. Rows then counts baskets or events.
 	Baskets *metricfmt.Baskets `json:"baskets,omitempty"`
 }
 
@@ -88,7 +88,8 @@ func (w *Monitor) served(name string) (m *model.Model) {
 func (l Later) String() string {
 	if l.Baskets != nil {
 		return strings.Join(l.Baskets.Lines(
-			fmt.Sprintf("%s on the baskets that arrived in the last %d days", l.Figure, laterDays)), "\n")
+			fmt.Sprintf("%s on the %ss that arrived in the last %d days", l.Figure, l.Baskets.Log().Unit,
+				laterDays)), "\n")
 	}
 	var parts []string
 	names := []string{"local ", "federated ", "personal "}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/basket"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/eval/scorecard"
@@ -75,7 +74,7 @@ type scorer struct {
 func (w *Monitor) newScorer(m *model.Model, version uint64, p *prior) (g scorer, err error) {
 	g = scorer{release: m, version: version, evaluator: w.Evaluator, prior: p}
 	if predictor.IsBaskets(m) {
-		g.Task = task.ByKind(basket.Kind)
+		g.Task = scorecard.LogOf(m.Schema).Task()
 		return g, nil
 	}
 	g.pause, g.predictor = w.Server.Pauser(), &checkedPredictor{Predictor: w.Server.Predictor(m)}

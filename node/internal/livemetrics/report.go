@@ -74,7 +74,8 @@ func (h *history) appendPoint(next point) {
 // check that the node may report information about its rows.
 func (w *Monitor) Condition(name string) *choirv1.ModelCondition {
 	h, _ := w.historyOf(name)
-	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric, Logged: h.Log.InUse}
+	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric, Logged: h.Log.InUse,
+		Events: h.Events}
 	withheld := func(p loggedPeriod) bool { return p.Release <= h.Withheld }
 	if !slices.ContainsFunc(h.Log.recent(w.Now()), withheld) {
 		h.Log.addInputs(m)

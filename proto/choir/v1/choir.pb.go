@@ -6487,7 +6487,7 @@ type Standing struct {
 	Cause    *Reason   `protobuf:"bytes,6,opt,name=cause,proto3" json:"cause,omitempty"`
 	Backtest *Backtest `protobuf:"bytes,7,opt,name=backtest,proto3" json:"backtest,omitempty"`
 	// For a basket recommender: the examples and sums of its evaluation on each node's newest
-	// baskets. They include its baselines; see internal/basket.
+	// baskets or events. They include its baselines; see internal/basket.
 	Baskets       *EvaluationSum `protobuf:"bytes,8,opt,name=baskets,proto3" json:"baskets,omitempty"`
 	Scorecard     *Scorecard     `protobuf:"bytes,9,opt,name=scorecard,proto3" json:"scorecard,omitempty"` // the source of `metric` and `baseline`; absent if they are pooled
 	First         bool           `protobuf:"varint,10,opt,name=first,proto3" json:"first,omitempty"`       // true for the first release that has this backtest
@@ -19633,7 +19633,10 @@ type ModelCondition struct {
 	// the metric. This field and the next rest on at least 50 outcomes.
 	LateInputs []string `protobuf:"bytes,13,rep,name=late_inputs,json=lateInputs,proto3" json:"late_inputs,omitempty"`
 	// True if logged predictions were clearly worse because their history features were incomplete.
-	StaleHistory  bool `protobuf:"varint,14,opt,name=stale_history,json=staleHistory,proto3" json:"stale_history,omitempty"`
+	StaleHistory bool `protobuf:"varint,14,opt,name=stale_history,json=staleHistory,proto3" json:"stale_history,omitempty"`
+	// True for the recommender of an event log. `rows` then counts predicted events, and `buy_again`
+	// is the baseline that lists recently viewed items.
+	Events        bool `protobuf:"varint,15,opt,name=events,proto3" json:"events,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19762,6 +19765,13 @@ func (x *ModelCondition) GetLateInputs() []string {
 func (x *ModelCondition) GetStaleHistory() bool {
 	if x != nil {
 		return x.StaleHistory
+	}
+	return false
+}
+
+func (x *ModelCondition) GetEvents() bool {
+	if x != nil {
+		return x.Events
 	}
 	return false
 }
@@ -22163,7 +22173,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"refused_ms\x18\x05 \x01(\x03R\trefusedMs\x12\x18\n" +
 	"\arefusal\x18\x06 \x01(\tR\arefusal\x12#\n" +
-	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xaa\x03\n" +
+	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xc2\x03\n" +
 	"\x0eModelCondition\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x12\n" +
 	"\x04days\x18\x02 \x03(\rR\x04days\x12\x12\n" +
@@ -22182,7 +22192,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06logged\x18\f \x01(\bR\x06logged\x12\x1f\n" +
 	"\vlate_inputs\x18\r \x03(\tR\n" +
 	"lateInputs\x12#\n" +
-	"\rstale_history\x18\x0e \x01(\bR\fstaleHistory\"\x92\x01\n" +
+	"\rstale_history\x18\x0e \x01(\bR\fstaleHistory\x12\x16\n" +
+	"\x06events\x18\x0f \x01(\bR\x06events\"\x92\x01\n" +
 	"\bLiveCard\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x14\n" +
 	"\x05first\x18\x02 \x03(\x02R\x05first\x12\x16\n" +

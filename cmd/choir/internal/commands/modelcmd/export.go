@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
@@ -114,8 +115,9 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 	}
 	if predictor.IsBaskets(m) {
-		fmt.Fprintln(t.Err, "note: this file only scores the items that go with given items; the "+
-			"release's metrics are for next baskets, which need a node's purchases")
+		log := scorecard.LogOf(m.Schema)
+		fmt.Fprintf(t.Err, "note: this file only scores the items that go with given items; the "+
+			"release's metrics are for next %ss, which need a node's %s\n", log.Unit, log.Rows)
 	}
 	noteHistoryInputs(t, m.Schema)
 	done := exportResult{c.To, c.Name, version, m.Variant, len(out), c.Format}

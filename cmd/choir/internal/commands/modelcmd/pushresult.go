@@ -84,7 +84,7 @@ func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 	}
 	pushed, old := metricfmt.Of(r.Variants[0].Evaluation), metricfmt.Of(served.Variants[0].Evaluation)
 	now, before := pushed.First(), old.First()
-	if now == nil || pushed.IsBaskets() != old.IsBaskets() || !metricfmt.Better(before, now) ||
+	if now == nil || pushed.Log() != old.Log() || !metricfmt.Better(before, now) ||
 		math.Abs(float64(before.Millionths-now.Millionths)) <=
 			minDegradation*math.Abs(float64(before.Millionths)) {
 		return

@@ -51,8 +51,8 @@ func newReleaseView(r *choirv1.Release) releaseView {
 	if len(v.Variants) > 0 && !v.Variants[0].Synthetic {
 		m := v.Variants[0].Metrics
 		v.Basis = rollout.DescribeEvaluationData(int64(m.Nodes), int64(m.Examples), v.NewestRows)
-		if m.IsBaskets() {
-			v.Basis, v.NewestRows = rollout.NewestBaskets, true
+		if log := m.Log(); log != nil {
+			v.Basis, v.NewestRows = rollout.DescribeNewest(log), true
 		}
 	}
 	if r.Canary != nil {

@@ -75,7 +75,7 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 	}
 	unit := "ROWS"
 	if r.Baskets != nil {
-		unit = "BASKETS"
+		unit = strings.ToUpper(r.Baskets.Log().Unit + "s")
 	}
 	tab := cli.NewTable("VARIANT", "BYTES", title, "PUBLISHED", "DIGEST", "NODES", unit)
 	var agreements []string

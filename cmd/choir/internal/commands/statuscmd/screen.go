@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
@@ -78,9 +79,9 @@ func printQuality(w io.Writer, models []*choirv1.ModelOverview, all bool) {
 			fmt.Fprintf(w, "%s%s: %s\n", gap, m.Model, line)
 			gap = ""
 		}
-		if all && len(m.LiveBaselines) > 0 {
+		if log := scorecard.LogOfFigures(m.LiveBaselines); all && log != nil {
 			fmt.Fprintf(w, "%s: live baselines: %s (%s)\n", m.Model, metricfmt.List(m.LiveBaselines),
-				format.Count(m.LiveRows, "basket"))
+				format.Count(m.LiveRows, log.Unit))
 		}
 	}
 }
