@@ -119,7 +119,10 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 		}
 		if log := livequality.LogOf(m); log != nil {
 			of = "the served recommendations"
-			rows = fmt.Sprintf("%s (popularity %s, %s %s)", format.Count(m.Rows[i], log.Unit),
+			if rows = format.Count(m.Rows[i], log.Unit); m.Events {
+				rows += " of " + format.Count(m.Weights[i], log.Person)
+			}
+			rows = fmt.Sprintf("%s (popularity %s, %s %s)", rows,
 				format.Metric(float64(m.Popularity[i])), log.Own.Name,
 				format.Metric(float64(m.BuyAgain[i])))
 		}

@@ -79,3 +79,32 @@ func TestBasketMetrics(t *testing.T) {
 		t.Errorf("%d nodes, %q", m.LiveNodes, got)
 	}
 }
+
+func TestEventMetrics(t *testing.T) {
+	o := basketOutcome(.3, .28, .08)
+	o.Next = true
+	w := basketWorld(900, o)
+	w.State.Releases["buy"][1].Label = basket.EventKind
+	// Only the first two nodes report on events. The others still serve a model of baskets.
+	for i, n := range w.Nodes {
+		m := n.Condition.Models[0]
+		m.Metric, m.Events = "ndcg@10", i < 2
+		for range m.Days {
+			livequality.AddBaselines(m, livequality.Score{Weight: 100}.WithBaselines(.1, 1))
+		}
+		w.Nodes[i].Condition = livequality.Sanitize(n.Condition)
+	}
+	m := Assess(w.Facts).Overview.Models[0]
+	got := append(metricfmt.StandingOf(m.Standing).Lines(), metricfmt.List(m.LiveBaselines))
+	want := []string{"NDCG@10 on each node's newest events:",
+		"  all events:      served 0.300, popularity 0.100, recently viewed 0.280 (900 events)",
+		"  new items:       served 0.080, popularity 0.050 (900 events)",
+		"popularity 0.100, recently viewed 1.000"}
+	if !slices.Equal(got, want) || m.LiveNodes != 2 {
+		t.Errorf("%d nodes, %q", m.LiveNodes, got)
+	}
+	text, fix := metricfmt.StandingOfModel(m).Warning()
+	if !strings.Contains(text, "recently viewed on live events") || !strings.Contains(fix, "events") {
+		t.Errorf("warning %q; %q", text, fix)
+	}
+}

@@ -38,10 +38,11 @@ func ToPropose(
 // proposable returns the column's new values that are frequent and do not look personal.
 func (t *tally) proposable(c *schemas.Column, label, hasOwner bool) (values []string) {
 	supporters := func(w wordTally) int {
-		if hasOwner { // nobody reviews a proposal, so guests do not count
+		// Nobody reviews a proposal, so guests count only if they have sessions.
+		if hasOwner && t.signIns == nil {
 			return len(w.owners)
 		}
-		return w.count()
+		return t.signIns.count(w.support)
 	}
 	// Like a draft, inspect the listed values too. Withheld values stay new, so in time they would
 	// dominate the new values and block the whole column.

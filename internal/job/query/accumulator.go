@@ -11,7 +11,7 @@ import (
 
 // MinOwners protects individuals in query results. A node reports a count, sum or other aggregate
 // only if it covers rows of at least this many distinct customers (row owners). In a table without
-// an owner column, it is the minimum number of rows.
+// an owner column, it is the minimum number of sessions, or else of rows.
 const MinOwners = 10
 
 // Accumulator computes a node's response to a query from the rows of one table. The response is a
@@ -103,6 +103,10 @@ func (p *Plan) NewAccumulator(table *schemas.Schema) (*Accumulator, error) {
 		if c.Owner {
 			t.owners = append(t.owners, place(c.Name))
 		}
+	}
+	// Sessions count only without an owner column, because one customer can have many.
+	if session := schemas.SessionColumn(table); session != nil && t.owners == nil {
+		t.owners = []int{place(session.Name)}
 	}
 	t.seen = make([]ownerSet, p.aggregates*len(t.owners))
 	for _, f := range p.filters {

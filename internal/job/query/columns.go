@@ -64,6 +64,10 @@ func allow(c *schemas.Column, rule string, kinds ...schemas.Kind) error {
 	switch {
 	case c.Owner:
 		return &ColumnError{c.Name, "identifies customers, so queries may not read it"}
+	case c.Session:
+		return &ColumnError{c.Name, "identifies sessions, so queries may not read it"}
+	case c.Search:
+		return &ColumnError{c.Name, "holds search terms, so queries may not read it"}
 	case c.Entity:
 		return &ColumnError{c.Name, "identifies entities, so queries may not read it"}
 	case c.FromHistory:

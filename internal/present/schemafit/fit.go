@@ -131,7 +131,7 @@ func MergeCommand(job string) string { return "choir job update " + job + " --me
 // own schema, so only unlisted items affect it.
 func DescribeNewItems(rows int64) string {
 	return "the federated model lacks the new items in " + format.Count(rows, "row") +
-		"; only nodes that sold them can recommend them, and only with personalise on"
+		"; only nodes that have them can recommend them, and only with personalise on"
 }
 
 // DescribeExcluded describes the rows and values that a schema excludes, with the most affected

@@ -140,6 +140,9 @@ func (e *Evaluator) measureBaskets(
 // fitBytes returns the memory that a local basket model needs. basket.Fit holds a model, and each
 // count as an int32, as an int64 and in a float64 matrix.
 func fitBytes(m *model.Model) int64 {
+	if schemas.IsEventLog(m.Schema) {
+		return int64(4*len(m.Params) + 12*basket.EventCountsLen(m.Network.Outputs())) // no matrix
+	}
 	return int64(4*len(m.Params) + 20*basket.CountsLen(m.Network.Outputs()))
 }
 

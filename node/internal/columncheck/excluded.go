@@ -17,6 +17,7 @@ type exclusionCounter struct {
 	mismatches []columnMismatch
 	converted  schemas.Row
 	rows       int64
+	item       int // the offset of an event log's item, or -1
 }
 
 // columnMismatch is a column of the job's schema that the table lacks or defines differently.
@@ -42,7 +43,10 @@ func (p span) of(row schemas.Row) []float64 { return row[p.from:p.to] }
 
 func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
 	l := &exclusionCounter{terms: schemas.NewTerms(table, job), converted: make(schemas.Row,
-		job.Values())}
+		job.Values()), item: -1}
+	if schemas.IsEventLog(table) {
+		l.item = table.LabelPlace()
+	}
 	l.Columns = make([]review.ColumnCount, len(job.Columns))
 	for i, c := range job.Columns {
 		same := func(own schemas.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }
@@ -61,7 +65,8 @@ func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
 // add counts one row of the table. If the job's schema excludes the whole row, only the columns
 // that cause the exclusion are counted, and any other mismatches in the row are ignored.
 func (l *exclusionCounter) add(row schemas.Row) {
-	if len(l.mismatches) == 0 {
+	// A search has no item, and no job misses it.
+	if len(l.mismatches) == 0 || l.item >= 0 && math.IsNaN(row[l.item]) {
 		return
 	}
 	l.rows++

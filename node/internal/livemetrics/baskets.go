@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/drift"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/predict/predictor"
@@ -59,12 +60,24 @@ func (g *scorer) measureBaskets(
 	}
 	served := g.evaluator.Recommender(g.release, log, g.evaluator.Basis(g.release.Name))
 	served.Tune()
-	sum := basket.Sum(served.TestRecent(maxBaskets))
+	outcomes := served.TestRecent(maxBaskets)
+	sum := basket.Sum(outcomes)
 	p.Baskets = basketTotals{Count: sum.Examples, Hits: sum.Correct, Sums: sum.Sums}
 	if m := p.Baskets.metrics(); m != nil {
 		p.Shared = livequality.ScoreOf(g.Task, &sum).WithBaselines(m.All.Popularity, *m.All.Own())
 	}
+	if schemas.IsEventLog(g.release.Schema) { // the events of one visitor are not independent
+		p.Shared = p.Shared.InGroups(countVisitors(outcomes))
+	}
 	return p, from.Err()
+}
+
+func countVisitors(outcomes []basket.Outcome) int {
+	seen := map[float64]bool{}
+	for _, o := range outcomes {
+		seen[o.Customer] = true
+	}
+	return len(seen)
 }
 
 // basketDrift keeps the only drift that harms a basket recommender: most new rows have items that

@@ -88,12 +88,16 @@ type projection struct {
 	from, to  []int
 	converted schemas.Row
 	values    []float64
+	item      int // the offset of an event log's item in a stored row, or -1
 }
 
 func newProjection(table, release *schemas.Schema) *projection {
 	p := &projection{schema: release, terms: schemas.NewTerms(table, release),
 		watched: drift.Watched(release), to: watchedOffsets(release),
-		converted: make(schemas.Row, release.Values())}
+		converted: make(schemas.Row, release.Values()), item: -1}
+	if schemas.IsEventLog(table) {
+		p.item = table.LabelPlace()
+	}
 	for _, i := range p.watched {
 		from, end := table.Place(release.Columns[i].Name)
 		if from == end {
@@ -103,6 +107,11 @@ func newProjection(table, release *schemas.Schema) *projection {
 	}
 	p.values = make([]float64, len(p.watched))
 	return p
+}
+
+// isSearch reports whether a stored row is an event without an item. Drift checks skip those.
+func (p *projection) isSearch(row schemas.Row) bool {
+	return p.item >= 0 && math.IsNaN(row[p.item])
 }
 
 func watchedOffsets(s *schemas.Schema) (places []int) {
@@ -161,7 +170,7 @@ func (w *Monitor) referenceOf(
 	b := drift.NewBuilder(m.Statistics, stored.Len())
 	p := newProjection(rows.Snapshot().Schema(), m.Schema)
 	if err := stored.Each(w.pause(ctx), func(row schemas.Row) {
-		if b.Wants() {
+		if !p.isSearch(row) && b.Wants() {
 			b.Add(p.project(row, nil))
 		}
 	}); err != nil {
@@ -207,6 +216,9 @@ func (w *Monitor) compareRows(
 	p, stride := newProjection(rows.Snapshot().Schema(), m.Schema), stored.Len()/maxSampleRows+1
 	s, seen, n := drift.Sample{Invalid: make([]float64, len(p.watched))}, 0, 0
 	if err := stored.Each(w.pause(ctx), func(row schemas.Row) {
+		if p.isSearch(row) {
+			return
+		}
 		if seen%stride == 0 {
 			s.Values, n = append(s.Values, p.project(row, s.Invalid)...), n+1
 		}
