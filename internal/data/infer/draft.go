@@ -213,7 +213,7 @@ func (d *drafter) draft() (*Draft, error) {
 		Grow: true}, Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{},
 		Warnings: d.warnings}
 	for _, p := range d.columns {
-		if p != label && d.options.Label == "" && p.canBeLabel(d.rows) {
+		if p != label && d.options.Label == "" && label.event == 0 && p.canBeLabel(d.rows) {
 			out.Labels = append(out.Labels, p.name)
 		}
 	}

@@ -38,7 +38,7 @@ func (c *collection) withhold(all *drafter, out *Draft) error {
 	}
 	if owner != "" {
 		who = c.column(owner).all
-	} else if who != nil && 2*who.values < all.rows {
+	} else if who != nil && 2*who.values < all.rows && !c.events {
 		who = nil
 	}
 	counter := all.countSupport(who, lists)
@@ -67,8 +67,9 @@ func (c *collection) withholdFrom(out *Draft, p *profile, counter *supportCounte
 	var listed, withheld []string
 	covered, counts := 0, p.counts()
 	for _, value := range column.Categories {
-		// An import rejects a class such as None unless it is listed.
-		if label && schemas.IsMissingWord(value) ||
+		// An import rejects a class such as None unless it is listed. The words for a purchase come
+		// from the caller or from a fixed vocabulary.
+		if label && schemas.IsMissingWord(value) || schemas.Lists(column.Purchase, value) ||
 			p.mayDisclose(value, counter.count(p, value), MinDraftOwners, label) {
 			listed, covered = append(listed, value), covered+counts[value]
 		} else {

@@ -18,6 +18,7 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	// A column that identifies customers or orders for one party is an input for none.
 	uses := preferring(c.uses, func(u use) bool { return u.Owner })
 	uses = preferring(uses, func(u use) bool { return u.Group })
+	uses = preferring(uses, func(u use) bool { return u.Session || u.Event || u.Search })
 	uses = preferring(uses, func(u use) bool { return c.entity && u.Entity })
 	// A draft in which the column is only a key ignores it as an input.
 	for _, u := range uses {
@@ -49,7 +50,7 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	out.Group = slices.ContainsFunc(c.uses, func(u use) bool { return u.Group })
 	out.Inherit = out.Inherit && !out.Group
 	out.Entity = c.entity && !out.Owner
-	return out, out.Kind != schemas.Key || out.Key || out.Group || out.Entity
+	return out, out.Key || !schemas.IsOnlyKey(&out)
 }
 
 // preferring returns the definitions that satisfy a condition, or all of them if none does.
@@ -104,6 +105,10 @@ func (m *merger) unifyKinds(out *schemas.Column, u *use, first use) bool {
 // rule extends describe with the settings on which drafts must agree.
 func rule(c *schemas.Column) string {
 	switch {
+	case c.Event:
+		return "the kind of event"
+	case c.Search:
+		return "a search term"
 	case c.By != "":
 		return "a history per " + c.By
 	case c.Filled:

@@ -62,6 +62,9 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 	m.applyOptions()
 	m.checkRole("owner", func(u use) bool { return u.Owner })
 	m.checkRole("group", func(u use) bool { return u.Group })
+	m.checkRole("session", func(u use) bool { return u.Session })
+	m.checkRole("event", func(u use) bool { return u.Event })
+	m.checkRole("search", func(u use) bool { return u.Search })
 	m.checkRole("time", func(u use) bool { return u.Kind == schemas.Time })
 	m.mergeHistory()
 	key := m.commonKey()
@@ -184,6 +187,9 @@ func (m *merger) mergeSettings() {
 		case m.find(s.Label) != m.find(out.Label):
 			m.conflict("the label is %s in %s, but %s in %s; draft again with the same --label, or list "+
 				"one name under the other's aliases", out.Label, first.Name, s.Label, d.Name)
+		case schemas.IsEventLog(s) != schemas.IsEventLog(first.Schema):
+			m.conflict("only one of %s and %s is an event log; draft again with the same --session, "+
+				"--event and --search", first.Name, d.Name)
 		case s.Baskets != out.Baskets:
 			m.conflict("only one of %s and %s is a purchase log; draft again with --baskets",
 				first.Name, d.Name)
@@ -238,7 +244,7 @@ func (m *merger) applyOptions() {
 }
 
 // checkRole reports a conflict if the drafts give a role to different columns, or if a party's file
-// lacks the column.
+// lacks a column that every row needs.
 func (m *merger) checkRole(role string, has func(use) bool) {
 	var first *use
 	for _, c := range m.columns {
@@ -251,7 +257,10 @@ func (m *merger) checkRole(role string, has func(use) bool) {
 		if u.draft != first.draft {
 			m.conflict("the %s column is %s in %s, but %s in %s; draft again with the same --%[1]s, or "+
 				"list one name under the other's aliases", role, first.Name, first.draft, u.Name, u.draft)
-		} else if lacking := m.lacking(c); lacking != "" {
+		} else if lacking := m.lacking(c); lacking != "" && (u.Event || u.Search) {
+			m.warn("the %s column %s is missing from %s, whose rows will have no value for it", role,
+				u.Name, lacking)
+		} else if lacking != "" {
 			m.conflict("the %s column %s is missing from %s", role, u.Name, lacking)
 		} else if c.ignoredBy != nil {
 			m.warn("the %s column %s is ignored in %s, but every node will store it; to prevent that, "+

@@ -78,6 +78,9 @@ func describe(c *schemas.Column) string {
 
 // widen adds the values and the range of other to column c of s.
 func widen(s *schemas.Schema, c, other *schemas.Column) {
+	if c.Event { // each shop may have its own word for a purchase
+		c.Purchase = appendNew(c.Purchase, other.Purchase)
+	}
 	switch {
 	case c.Hashed || c.Part != "": // another range would change the hashes
 	case len(c.Categories) > 0:

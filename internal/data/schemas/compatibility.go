@@ -13,10 +13,11 @@ import (
 // Covers reports whether s is a backward-compatible extension of the older schema. That is, s
 // accepts all values that the older schema accepts. It may add optional columns, key columns and
 // owner columns, but must otherwise be equal. The `Ignore`, `Grow`, `LabelDelay` and `Baskets`
-// fields, aliases, time zones, and the `Group` and `Inherit` settings are not compared.
+// fields, aliases, time zones, and the `Group` and `Inherit` settings are not compared. A purchase
+// log cannot become an event log, because its rows would no longer count as purchases.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
-		!slices.Equal(s.Image, older.Image) {
+		!slices.Equal(s.Image, older.Image) || IsEventLog(s) != IsEventLog(older) {
 		return false
 	}
 	places := older.columnsByName()
@@ -192,7 +193,7 @@ func SameInputs(a, b *Schema) bool {
 		}
 		return out
 	}
-	return a.view == b.view && own(a).Digest() == own(b).Digest()
+	return a.view == b.view && IsEventLog(a) == IsEventLog(b) && own(a).Digest() == own(b).Digest()
 }
 
 // Renumbering maps item ids between two versions of a recommender's schema. Element i of the result

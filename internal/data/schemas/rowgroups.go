@@ -59,3 +59,11 @@ func (s *Schema) checkGroup() error {
 	}
 	return nil
 }
+
+// ReplaceGroupsEffect says in a clause what Schema.ReplaceGroups does in a table.
+func ReplaceGroupsEffect(s *Schema) string {
+	if IsEventLog(s) {
+		return "a file adds only the events that are not stored yet"
+	}
+	return "a file replaces the stored rows of its groups"
+}

@@ -25,6 +25,9 @@ func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, e
 		return nil, fmt.Errorf("the label is true for %s, but the job's is true for %s and false for %s",
 			schemas.QuotedList(a.OneOf), schemas.QuotedList(b.OneOf), schemas.QuotedList(b.NoneOf))
 	}
+	if schemas.IsEventLog(own) != schemas.IsEventLog(offered) {
+		return nil, errors.New(store.Misfit(own, job)) // new columns would change what its rows mean
+	}
 	next := withColumns(own, offered)
 	next.Grow, next.TestSplit = own.Grow || offered.Grow, own.TestSplit || offered.TestSplit
 	next.NoCustomers = own.NoCustomers && schemas.CustomerColumn(next) == ""
@@ -134,7 +137,7 @@ func describe(was, now *schemas.Schema) (lines []string) {
 		lines = append(lines, "splitBy: new rows share their split within periods of "+now.SplitBy)
 	}
 	if now.ReplaceGroups && !was.ReplaceGroups {
-		lines = append(lines, "replaceGroups: a file replaces the stored rows of its groups")
+		lines = append(lines, "replaceGroups: "+schemas.ReplaceGroupsEffect(now))
 	}
 	if now.TestSplit && !was.TestSplit {
 		lines = append(lines, "testSplit: imports reserve some rows for choir node compare")
@@ -155,6 +158,9 @@ func traits(s *schemas.Schema, c schemas.Column) string {
 	add(c.Owner, "owner")
 	add(c.Group, "group")
 	add(c.Entity, "entity")
+	add(c.Session, "session: stores the events of guests too")
+	add(c.Event, "event")
+	add(c.Search, "search: stores hashed words, which stay on the node")
 	add(c.Of != "", "derived from "+c.Of)
 	add(c.KeepsText(), "stores the texts")
 	add(c.Shareable, "shareable: plain jobs may learn its frequent values")

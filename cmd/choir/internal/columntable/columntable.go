@@ -19,8 +19,9 @@ type Table struct {
 	Label   string   `json:"label"`
 	Values  []Value  `json:"label_values,omitempty"` // most frequent first
 
+	Events bool `json:"-"` // whether the schema is that of an event log
+
 	drafted bool // false if the user wrote the schema
-	events  bool // whether the schema is that of an event log
 }
 
 // Role says what a schema does with a column.
@@ -57,6 +58,7 @@ type Column struct {
 	Detail string `json:"detail,omitempty"`
 
 	Examples  []string `json:"-"`
+	Purchases []string `json:"-"` // the values of an event column that mean a purchase
 	LaterDate bool     `json:"-"` // the column is a date that may be known too late
 	Revealing bool     `json:"-"` // the column is probably known only afterwards
 	Suspect   string   `json:"-"` // why the input may be known only afterwards
@@ -78,7 +80,7 @@ func rank(a, b Column) int {
 // that names the label's true value.
 func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
 	s := d.Schema
-	t := &Table{Label: s.Label, drafted: files != nil, events: schemas.IsEventLog(s)}
+	t := &Table{Label: s.Label, drafted: files != nil, Events: schemas.IsEventLog(s)}
 	if files == nil {
 		files = declared(s)
 	}
@@ -123,6 +125,7 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 		Input: own.Feature() && !label}
 	has[LeftOut] = !slices.ContainsFunc(roles, func(r Role) bool { return has[r] })
 	c.Roles = slices.DeleteFunc(slices.Clone(roles), func(r Role) bool { return !has[r] })
+	c.Purchases = own.Purchase
 	var details []string
 	add := func(applies bool, text string) {
 		if applies {

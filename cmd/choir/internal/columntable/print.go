@@ -54,7 +54,7 @@ func (t *Table) Print(w io.Writer) error {
 	if err := columns.Print(w, ""); err != nil || !t.drafted {
 		return err
 	}
-	if t.events {
+	if t.Events {
 		_, err := fmt.Fprint(w, "To correct the table, use --label, --time, --owner, --session, --event "+
 			"or --search.\n\n")
 		return err

@@ -67,6 +67,9 @@ func (v *interview) askTime() ([]Flag, error) {
 }
 
 func (v *interview) askKey() ([]Flag, error) {
+	if v.current.Table.Events { // exports of events may overlap without a key
+		return nil, nil
+	}
 	q := question{text: "Which columns identify a row, also in later exports?", words: none,
 		several: true}
 	isUnique := func(c infer.Summary) bool { return c.Unique && c.Empty == 0 }
@@ -82,7 +85,7 @@ func (v *interview) askKey() ([]Flag, error) {
 
 // askGroup asks only if there is no key, because the group then lets exports overlap.
 func (v *interview) askGroup() ([]Flag, error) {
-	if v.current.Table.Named(columntable.Key) != nil {
+	if v.current.Table.Named(columntable.Key) != nil || v.current.Table.Events {
 		return nil, nil
 	}
 	return v.askRole(columntable.Group, "group", question{words: none,

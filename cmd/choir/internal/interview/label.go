@@ -35,7 +35,8 @@ func (v *interview) askLabel() (flags []Flag, err error) {
 		}
 	}
 	label, found := v.summary(name[0])
-	if !found || slices.ContainsFunc([]string{"since", filled, baskets}, v.Given) {
+	if !found || slices.ContainsFunc([]string{"since", filled, baskets}, v.Given) ||
+		draft.Table != nil && draft.Table.Events {
 		return flags, nil
 	}
 	var meaning []Flag
@@ -86,14 +87,7 @@ func (v *interview) askValues(
 	label infer.Summary, proposed *columntable.Table,
 ) (flags []Flag, err error) {
 	values := columntable.ByFrequency(label.Counts)
-	list := cli.NewDataTable("#", "VALUE", "ROWS")
-	for i, value := range values {
-		list.Add(position(values, i), format.OneLine(value), label.Counts[value])
-	}
-	if label.Empty > 0 {
-		list.Add("", "(empty)", label.Empty)
-	}
-	if err := list.Print(v.Out, ""); err != nil {
+	if err := v.listValues(values, label); err != nil {
 		return nil, err
 	}
 	if !v.Given("positive") {
@@ -111,6 +105,18 @@ func (v *interview) askValues(
 		return flags, nil
 	}
 	return append(flags, flagsFor("pending", pending)...), err
+}
+
+// listValues prints the values of a column with their numbers.
+func (v *interview) listValues(values []string, column infer.Summary) error {
+	list := cli.NewDataTable("#", "VALUE", "ROWS")
+	for i, value := range values {
+		list.Add(position(values, i), format.OneLine(value), column.Counts[value])
+	}
+	if column.Empty > 0 {
+		list.Add("", "(empty)", column.Empty)
+	}
+	return list.Print(v.Out, "")
 }
 
 func (v *interview) askPositive(values []string, proposed *columntable.Table) ([]Flag, error) {

@@ -210,12 +210,8 @@ func (w *draftWriter) schema(d *infer.Draft) {
 		w.line("logPredictions: ", true, "keep each key's first prediction and its inputs on the node, "+
 			"to score it against the outcome")
 	}
-	if s.ReplaceGroups && schemas.IsEventLog(s) {
-		w.line("replaceGroups: ", true, "a file adds only the events that are not stored yet, so "+
-			"exports may overlap")
-	} else if s.ReplaceGroups {
-		w.line("replaceGroups: ", true, "a file replaces the stored rows of its groups, so exports may "+
-			"overlap")
+	if s.ReplaceGroups {
+		w.line("replaceGroups: ", true, schemas.ReplaceGroupsEffect(s)+", so exports may overlap")
 	}
 	if s.Image != nil {
 		w.line("image: ", s.Image, "")

@@ -15,6 +15,9 @@ import (
 // schema (`want`). `who` names the source of the required schema in the description, and is "job"
 // or "store".
 func SchemaDifference(own, want *schemas.Schema, who string) string {
+	if why := eventsDifference(own, want, who); why != "" {
+		return why
+	}
 	held := ColumnsByName(own)
 	for i := range want.Columns {
 		c := &want.Columns[i]
@@ -34,6 +37,19 @@ func SchemaDifference(own, want *schemas.Schema, who string) string {
 		}
 	}
 	return cmp.Or(rowDifference(own, want, who), "the columns are in a different order")
+}
+
+// eventsDifference returns "" unless only one of the schemas is an event log. The same row would
+// then be a view in one, and a purchase in the other.
+func eventsDifference(own, want *schemas.Schema, who string) string {
+	switch is := schemas.IsEventLog(own); {
+	case is == schemas.IsEventLog(want):
+		return ""
+	case is:
+		return fmt.Sprintf("it is an event log, but the %s has no session, event or search column", who)
+	}
+	return fmt.Sprintf("it has no session, event or search column, but the %s expects an event log",
+		who)
 }
 
 // ColumnsByName returns a schema's columns by name.
@@ -88,7 +104,7 @@ func columnDifference(own, want *schemas.Column, who string) string {
 		mayGrow := key == "min" || key == "max" || key == "categories" || key == "key" && own.Key ||
 			key == "required" && own.Owner || key == "aliases" || key == "zone" ||
 			key == "group" || key == "entity" || key == "inherit" || key == "shareable" ||
-			key == "noneOf" || key == "pending" || key == "remarks"
+			key == "noneOf" || key == "pending" || key == "remarks" || key == "purchase"
 		if !mayGrow && !reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
 			return fmt.Sprintf("has %s %v, but the %s expects %v", key, a.Field(i), who, b.Field(i))
 		}

@@ -12,7 +12,8 @@ import (
 // model. It returns "" if the schemas are compatible.
 func Misfit(own, job *schemas.Schema) string {
 	job = schemas.WithoutHistoryColumns(job)
-	lacking := cmp.Or(historyLacking(own, job), hashedWhereNeeded(own, job), ruleLacking(own, job))
+	lacking := cmp.Or(eventsDifference(own, job, "job"), historyLacking(own, job),
+		hashedWhereNeeded(own, job), ruleLacking(own, job))
 	switch {
 	case lacking != "":
 		return lacking

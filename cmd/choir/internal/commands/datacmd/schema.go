@@ -145,7 +145,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		fmt.Fprintf(t.Out, "labelDelay: %s; a label counts once it is reported this long after the "+
 			"row's time\n", schema.LabelDelay)
 	}
-	if schema.Baskets {
+	if schemas.IsEventLog(schema) {
+		fmt.Fprintln(t.Out, "baskets: true; each row is an event of a visitor")
+	} else if schema.Baskets {
 		fmt.Fprintln(t.Out, "baskets: true; the rows of one order, or of one customer and time, form "+
 			"a basket")
 	}
@@ -156,7 +158,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		fmt.Fprintln(t.Out, "logPredictions: true; the node keeps each key's first prediction")
 	}
 	if schemas.MergesLines(schema) {
-		fmt.Fprintln(t.Out, "replaceGroups: true; a file replaces the stored rows of its groups")
+		fmt.Fprintln(t.Out, "replaceGroups: true; "+schemas.ReplaceGroupsEffect(schema))
 	}
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+

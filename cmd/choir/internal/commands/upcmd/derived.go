@@ -35,7 +35,7 @@ func derivations(s *schemas.Schema) []derivation {
 	isTime := func(c schemas.Column) bool { return c.Kind == schemas.Time }
 	isGroup := func(c schemas.Column) bool { return c.Group }
 	ofPurchase := func(c schemas.Column) bool {
-		return isTime(c) || c.Group || c.Quantity || c.Cancelled
+		return isTime(c) || c.Group || c.Quantity || c.Cancelled || c.Event
 	}
 	for _, c := range s.Columns {
 		switch {
@@ -54,7 +54,14 @@ func derivations(s *schemas.Schema) []derivation {
 			add(c.Name, "if empty, the first value of its group", isGroup, c.Name)
 		}
 	}
-	if s.Baskets {
+	if c := schemas.SearchColumn(s); c != nil {
+		add("searches", "the items that visitors chose after each word, which stay on the node", nil,
+			c.Name, s.Label)
+	}
+	if schemas.IsEventLog(s) {
+		add("events", "the items that visitors chose, in which order and with which actions",
+			func(c schemas.Column) bool { return c.Owner || c.Session || ofPurchase(c) }, s.Label)
+	} else if s.Baskets {
 		add("baskets", "the items that were bought together, how often and how recently",
 			func(c schemas.Column) bool { return c.Owner || ofPurchase(c) }, s.Label)
 	}

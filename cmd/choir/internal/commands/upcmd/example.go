@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/node"
@@ -27,6 +28,8 @@ import (
 type example struct {
 	Inputs  []tensor `json:"inputs"`
 	Outputs []tensor `json:"outputs"`
+
+	postEvent string // for an event log, a command that stores an event of the same visitor
 }
 
 // tensor is an input or output of the Open Inference Protocol.
@@ -90,12 +93,41 @@ func predictExample(
 	if len(e.Inputs) == 0 && !schema.Gathers() {
 		return nil, nil
 	}
-	e.Inputs = append(e.Inputs, exampleOwnerInputs(table)...)
+	if session := schemas.SessionColumn(schema); session != nil {
+		e.Inputs = slices.Insert(e.Inputs, 0, tensor{session.Name, "BYTES", []int{1}, []any{exampleOwner}})
+	} else {
+		e.Inputs = append(e.Inputs, exampleOwnerInputs(table)...)
+	}
+	if schemas.IsEventLog(schema) {
+		e.postEvent = postEventCommand(file, schema)
+	}
 	request := map[string]any{"inputs": e.Inputs, "parameters": map[string]bool{"log": false}}
 	if err := postPrediction(ctx, file, address+"/infer", request, e); err != nil {
 		return nil, err
 	}
 	return e, nil
+}
+
+// postEventCommand returns a command line that posts an event of the fictitious visitor.
+func postEventCommand(file localnode.File, s *schemas.Schema) string {
+	label := s.LabelColumn()
+	event := map[string]string{schemas.PurchaseHistory(s).By: exampleOwner,
+		label.Name: schemas.ToText(label, []float64{label.Min})}
+	if kind := schemas.EventColumn(s); kind != nil {
+		for _, value := range kind.Categories { // in alphabetical order, views come after carts
+			if coltype.Browsing(value) {
+				event[kind.Name] = value
+			}
+		}
+	}
+	body, _ := json.Marshal(event) // cannot fail: the values are strings
+	token, err := filepath.Abs(filepath.Join(file.Dir, "http.token"))
+	if err != nil {
+		token = "http.token"
+	}
+	return fmt.Sprintf(`curl -H "Authorization: Bearer $(cat %s)" \`+"\n    -d %s %s/v2/tables/%s/rows",
+		cli.ShellQuote(token), format.OneLine(cli.ShellQuote(string(body))), file.URL(),
+		url.PathEscape(s.Name))
 }
 
 // exampleOwnerInputs returns a sample input for each column that holds a customer ID. The node's

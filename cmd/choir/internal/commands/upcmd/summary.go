@@ -177,6 +177,10 @@ func (s summary) print(t *cli.Terminal, asJSON bool) error {
 		fmt.Fprintf(&b, "\nA sample prediction, for synthetic input values:\n  %s\n  %s\n",
 			s.Prediction.command(s.Model, s.predictAt()), s.Prediction.formatOutputs())
 	}
+	if s.Prediction != nil && s.Prediction.postEvent != "" {
+		fmt.Fprintf(&b, "\nThe shop's server posts each event, and the visitor's next request reflects "+
+			"it:\n  %s\n", s.Prediction.postEvent)
+	}
 	s.printNext(&b)
 	_, err := t.Out.Write(b.Bytes())
 	return err

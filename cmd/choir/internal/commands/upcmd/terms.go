@@ -50,6 +50,11 @@ func (t *terms) describeReleases(table *schemas.Schema) []string {
 	}
 	lines := []string{shared,
 		"a model can reveal the rows that trained it, even with secure aggregation or after an erasure"}
+	if schemas.IsEventLog(table) {
+		return append(lines, "an event model shows how many visitors chose each item over all parties, "+
+			"and which items follow each other; it contains no session id and no search term",
+			"after an erasure, the counts that fall between two releases show what that visitor chose")
+	}
 	if table.Baskets || schemas.PurchaseHistory(table) != nil {
 		lines = append(lines, "a basket model shows the exact number of customers per item over all "+
 			"parties, and which items sell together",
@@ -65,7 +70,7 @@ func describeImports(table *schemas.Schema) (lines []string) {
 			rowsfile.ColumnValues(label)+")")
 	}
 	if schemas.MergesLines(table) {
-		lines = append(lines, "a file replaces the stored rows of its groups")
+		lines = append(lines, schemas.ReplaceGroupsEffect(table))
 	}
 	return lines
 }
