@@ -166,7 +166,7 @@ func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err 
 				!b.fits(schemas.Numeric) || len(a.words) == 2 && len(b.words) == 2):
 				return nil, usererr.WithKind(fmt.Errorf("%s: column %s contains values other than yes and "+
 					"no, but is boolean in %s", there, b.name, here), validate.ErrLabelWords)
-			case a.fits(schemas.Numeric) && !b.fits(schemas.Numeric) && !b.isBoolean() &&
+			case a.fits(schemas.Numeric) && !b.fits(schemas.Numeric) && !b.isBoolean() && !c.events &&
 				(!a.hasFewValues() || b.digits == 0):
 				return nil, usererr.WithKind(fmt.Errorf("%s: column %s contains text, but is numeric in %s",
 					there, b.name, here), validate.ErrMissingWord)

@@ -110,7 +110,7 @@ func TestDraftRecognisesEventLogs(t *testing.T) {
 	shops := hasRoles("product_id", "event_time", "session_id", "user_id", "event_type", "search_term",
 		`purchase: \[buy, purchase\]`)
 	shops.files, shops.jointOnly = all(shopEvents(),
-		eventLog(shopHeader, "time visit empty view|view|buy item empty")), true
+		eventLog(shopHeader, "time visit empty view|view|buy p1|p2|p3|p4 empty")), true
 	shops.want = append(shops.want, `\{name: session_id, session: true\}`, "by: session_id",
 		`\{name: search_term, search: true\}`, `hashed: true, owner: true`)
 	shops.not = append(shops.not, `(user|product)_id, [^}]*required`)
@@ -156,8 +156,8 @@ func TestEventFlags(t *testing.T) {
 			want: all("by: user_id", "200 rows have no customer.*--session"), not: all("session: true")},
 		"no search": {files: shop, flags: DraftFlags{Search: "none"},
 			want: all("ignore:\n  - search_term"), not: all("secret")},
-		"a purchase log": {files: shop, flags: DraftFlags{Session: "none", Event: "none", Search: "none"},
-			want: all("form a basket", "by: user_id")},
+		"a purchase log": {files: shop, want: all("form a basket", "by: user_id"),
+			flags: DraftFlags{Baskets: true, Session: "none", Event: "none", Search: "none"}},
 		"the session as the owner": {files: shop, flags: DraftFlags{Owner: "session_id"},
 			want: all("session_id, .*owner: true"), not: all("session: true")},
 		"no owner": {files: shop, flags: DraftFlags{Owner: "none"}, not: all("owner: true")},
@@ -218,7 +218,7 @@ func TestInterviewAboutEvents(t *testing.T) {
 	// The questions are about the label, session, event, purchases, search and customer.
 	for answers, want := range map[string]string{
 		"\n\n\n\n\n\n":                  "",
-		"\n\n\ncart,purchase\nnone\n\n": " --event event_type=cart,purchase --search none",
+		"\n\n\ncart,purchase\nnone\n\n": " --event 'event_type=cart,purchase' --search none",
 		"\nnone\nnone\n\n\n":            " --session none --event none",
 	} {
 		var out strings.Builder
