@@ -115,7 +115,7 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		}
 	}
 	if rel.IsBaskets() {
-		body.Basis = rollout.DescribeNewest(rel.Log())
+		body.Basis = rollout.DescribeNewest(rel.Log().Newest())
 	} else if !rel.MadeUp {
 		e := rel.Variants[0].Evaluation
 		body.Basis = rollout.DescribeEvaluationData(e.Nodes, e.Examples, !rel.Judge.All())

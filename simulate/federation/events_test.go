@@ -29,7 +29,7 @@ func withEvents(s *shops, cfg *FederationConfig) {
 	}
 }
 
-func (s *shops) importVisits(shop *browsing.Shop, visits int) {
+func (s *shops) importEvents(shop *browsing.Shop, visits int) {
 	for _, name := range s.Nodes() {
 		_, err := s.Node(name).Store().Import(s.t.Context(), strings.NewReader(shop.CSV(visits)),
 			node.Source{Name: "events.csv"})
@@ -60,7 +60,7 @@ func (s *shops) followsEvents(shop *browsing.Shop, live bool) {
 		s.t.Errorf("the same events gave release %d", status.Release)
 	}
 	shop.Searches = 6 // a new search box is no reason for an alert
-	s.importVisits(shop, 30)
+	s.importEvents(shop, 30)
 	if status := s.rests(); status.Release != 2 {
 		s.t.Errorf("new events gave release %d: %s", status.Release, status.Reason)
 	}
@@ -98,7 +98,7 @@ func TestEventJob(t *testing.T) {
 					run := &runs[i]
 					shop := &browsing.Shop{Rand: rand.New(rand.NewPCG(1, 1)), Time: 9e8, First: 1, Step: 3,
 						Searches: 1, Term: run.term}
-					s.importVisits(shop, 200)
+					s.importEvents(shop, 200)
 					run.model, run.metrics = s.trainOnEvents(run.protect)
 					if run.term == "socks" {
 						s.followsEvents(shop, run.name == "plain")

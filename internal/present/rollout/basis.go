@@ -3,7 +3,6 @@ package rollout
 import (
 	"fmt"
 
-	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 )
 
@@ -24,5 +23,6 @@ func DescribeEvaluationData(nodes, rows int64, newest bool) string {
 		format.Count(nodes, "node"))
 }
 
-// DescribeNewest replaces DescribeEvaluationData for a basket recommender.
-func DescribeNewest(log *scorecard.Log) string { return "measured on each node's " + log.Newest() }
+// DescribeNewest replaces DescribeEvaluationData for a basket recommender. It takes the result of
+// scorecard.Log.Newest.
+func DescribeNewest(cases string) string { return "measured on each node's " + cases }

@@ -13,13 +13,14 @@ func Schema(items int) (*schemas.Schema, error) {
 	return schemas.ParseSchema(fmt.Appendf(nil, `{"name": "events", "unit": "event", "label": "item",
 		"baskets": true, "columns": [
 		{"name": "at", "kind": "time", "required": true},
-		{"name": "session", "session": true},
-		{"name": "customer", "owner": true},
-		{"name": "kind", "event": true, "categories": ["search", "view", "buy"], "purchase": ["buy"]},
+		{"name": "session", "kind": "key", "session": true},
+		{"name": "customer", "kind": "id", "hashed": true, "min": 1, "max": 1e15, "owner": true},
+		{"name": "kind", "kind": "category", "event": true, "categories": ["search", "view", "buy"],
+			"purchase": ["buy"]},
 		{"name": "item", "kind": "id", "min": 1, "max": %d},
-		{"name": "term", "search": true},
+		{"name": "term", "kind": "text", "search": true, "length": %d, "buckets": %d, "words": 2},
 		{"name": "history", "kind": "sequence", "length": 5, "max": %[1]d, "of": "item",
-			"by": "session"}]}`, items))
+			"by": "session"}]}`, items, schemas.SearchWords, schemas.MaxID))
 }
 
 // Shop generates visits to a shop with 40 items. A visitor views five items, each usually Step

@@ -52,7 +52,7 @@ func newReleaseView(r *choirv1.Release) releaseView {
 		m := v.Variants[0].Metrics
 		v.Basis = rollout.DescribeEvaluationData(int64(m.Nodes), int64(m.Examples), v.NewestRows)
 		if log := m.Log(); log != nil {
-			v.Basis, v.NewestRows = rollout.DescribeNewest(log), true
+			v.Basis, v.NewestRows = rollout.DescribeNewest(log.Newest()), true
 		}
 	}
 	if r.Canary != nil {
