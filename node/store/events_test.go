@@ -41,13 +41,13 @@ func eventSchema(without ...string) *schemas.Schema {
 // eventTable is an event log on a node whose clock stands still.
 type eventTable struct {
 	*Store
-	t   *testing.T
+	t   testing.TB
 	dir string
 }
 
 var eventNow = time.Date(2026, 3, 2, 12, 0, 0, 250e6, time.UTC)
 
-func newEventTable(t *testing.T, schema *schemas.Schema) *eventTable {
+func newEventTable(t testing.TB, schema *schemas.Schema) *eventTable {
 	t.Helper()
 	e := &eventTable{t: t, dir: t.TempDir()}
 	e.open()

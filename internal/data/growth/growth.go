@@ -36,8 +36,10 @@ type Growth struct {
 	// features caches the schema's number of features. It is 0 if that number must be recomputed.
 	features int
 	// words maps each column's known categories or ids to the numbers that represent them in a row.
-	// A column's map is built on first use.
+	// A column's map is built on demand.
 	words []map[string]float64
+	// scans counts the linear searches that lookUp has made instead of building such a map.
+	scans int
 	// `unknown` holds a count for each column. It is the number of values that were read as missing
 	// because they could not be added to the schema.
 	unknown []int
@@ -249,6 +251,24 @@ func (g *Growth) index(k int) map[string]float64 {
 	return words
 }
 
+// lookUp returns the entry for a text in the index of column k. It builds the index only after a
+// few lookups, because indexing a long list costs far more than reading one posted row.
+func (g *Growth) lookUp(k int, text string) (x float64, known bool) {
+	const maxScans = 16
+	c := &g.schema.Columns[k]
+	if g.words[k] != nil || g.scans == maxScans || schemas.Folds(g.schema, c) {
+		x, known = g.index(k)[text]
+		return x, known
+	}
+	g.scans++
+	i := slices.Index(c.Categories, text)
+	if i < 0 {
+		i = slices.IndexFunc(c.Categories,
+			func(word string) bool { return schemas.Composed(word) == text })
+	}
+	return valueOf(c, i), i >= 0
+}
+
 // valueOf returns the number that represents the i-th word of a column's vocabulary in a row.
 // Categories are numbered from 0, and ids from 1.
 func valueOf(c *schemas.Column, i int) float64 {
@@ -272,8 +292,8 @@ func (g *Growth) word(k int, text string) (float64, error) {
 			return valueOf(c, i), nil
 		}
 	}
-	words := g.index(k)
-	if x, known := words[text]; known {
+	x, known := g.lookUp(k, text)
+	if known {
 		return x, nil
 	}
 	// Text that is not valid UTF-8 is never added to the vocabulary. It may still match a known
@@ -283,14 +303,14 @@ func (g *Growth) word(k int, text string) (float64, error) {
 		err := schemas.FromText(c, text, into[:])
 		return into[0], withoutPlaceholders(c, text, err)
 	}
-	text = schemas.Composed(text)
-	if x, known := words[text]; known {
-		return x, nil
+	for _, normalise := range [...]func(string) string{schemas.Composed, schemas.WithoutPoint} {
+		if plain := normalise(text); !known && plain != text {
+			text = plain
+			x, known = g.lookUp(k, text)
+		}
 	}
-	text = schemas.WithoutPoint(text)
-	x, known := words[text]
 	if !known && schemas.Folds(g.schema, c) {
-		x, known = words[schemas.FoldedIn(g.schema, text)]
+		x, known = g.lookUp(k, schemas.FoldedIn(g.schema, text))
 	}
 	switch {
 	case known:
@@ -393,7 +413,10 @@ func (g *Growth) add(k int, word string) float64 {
 		word = strings.Join(strings.Fields(word), " ")
 		g.words[k][schemas.FoldedIn(g.schema, word)] = x
 	}
-	c.Categories, g.words[k][word] = append(c.Categories, word), x
+	c.Categories = append(c.Categories, word)
+	if g.words[k] != nil {
+		g.words[k][word] = x
+	}
 	if c.Kind == schemas.ID {
 		c.Max = x
 		g.raiseHistories(c)

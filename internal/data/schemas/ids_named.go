@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"fmt"
+	"hash/maphash"
 	"math"
 	"math/bits"
 	"slices"
@@ -93,7 +94,7 @@ func (c *Column) validateNamed() error {
 // checkWords returns an error if a category is listed twice, or if it could never match a value in
 // a file (see Readable).
 func (c *Column) checkWords() error {
-	if sorted := slices.Sorted(slices.Values(c.Categories)); len(slices.Compact(sorted)) != len(c.Categories) {
+	if hasDuplicates(c.Categories) {
 		return fmt.Errorf("the categories contain duplicates")
 	}
 	if i := slices.IndexFunc(c.Categories, func(v string) bool { return !Readable(v) }); i >= 0 {
@@ -101,6 +102,23 @@ func (c *Column) checkWords() error {
 			i+1, c.Categories[i])
 	}
 	return nil
+}
+
+// hasDuplicates uses a hash table with linear probing. Every row that adds an id validates the
+// schema again, and sorting or a map would take ten times as long.
+func hasDuplicates(words []string) bool {
+	seed, slots := maphash.MakeSeed(), make([]int32, 2<<bits.Len(uint(len(words))))
+	mask := uint64(len(slots) - 1)
+	for i, word := range words {
+		at := maphash.String(seed, word) & mask
+		for ; slots[at] != 0; at = (at + 1) & mask {
+			if words[slots[at]-1] == word {
+				return true
+			}
+		}
+		slots[at] = int32(i + 1)
+	}
+	return false
 }
 
 // numbered converts the string ids in a history column to the numbers that encode them. (A history

@@ -25,7 +25,7 @@ func (f *fileWriter) mergeLines(
 	}
 	p := &linePairs{pairs: tx.NewSorter(), obsolete: tx.NewSorter(), known: bitset{},
 		paired: bitset{}, items: tx.Schema().LabelColumn().Kind == schemas.ID,
-		events: schemas.IsEventLog(tx.Schema())}
+		events: schemas.IsEventLog(tx.Schema()), blocks: f.period.candidates(tx.Base().InOrder())}
 	defer p.reset()
 	filled, err := f.backfillTexts(ctx, old, absent, p.paired)
 	if err == nil {

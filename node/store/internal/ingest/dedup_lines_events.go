@@ -1,9 +1,12 @@
 package ingest
 
 import (
+	"context"
 	"math"
+	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/table"
 )
 
@@ -48,4 +51,55 @@ func (p *linePairs) pairEvents() {
 	byCustomer := func(l line) uint64 { return l[lineInputs] ^ customerOf(l) }
 	p.pairBy(byCustomer, lineSessionless, 0)
 	p.pairBy(byCustomer, 0, lineSessionless)
+}
+
+// filePeriod finds the stored blocks that have no event in a file's range of times. It does so
+// before the import takes the edit lock, so posted events wait only while the other blocks are
+// compared. Its methods accept a nil receiver.
+type filePeriod struct {
+	table       *table.Table
+	at          int // offset of the time in a row of the file
+	first, last float64
+	outside     map[engine.BlockVersion]bool
+}
+
+func newFilePeriod(t *table.Table, s *schemas.Schema) *filePeriod {
+	if !schemas.IsEventLog(s) || !schemas.MergesLines(s) {
+		return nil
+	}
+	return &filePeriod{table: t, at: schemas.EventPlaces(s).Time, first: math.Inf(1),
+		last: math.Inf(-1), outside: map[engine.BlockVersion]bool{}}
+}
+
+func (p *filePeriod) add(row schemas.Row) {
+	if p != nil {
+		p.first, p.last = min(p.first, row[p.at]), max(p.last, row[p.at])
+	}
+}
+
+// survey reads the table. It leaves an unreadable block for the merge to report.
+func (p *filePeriod) survey(ctx context.Context) {
+	if p == nil {
+		return
+	}
+	sn := p.table.Pin()
+	defer sn.Close()
+	if !schemas.IsEventLog(sn.State().Schema) { // the schema has changed, so the import will fail
+		return
+	}
+	at := schemas.EventPlaces(sn.State().Schema).Time
+	var rows engine.Rows
+	for _, b := range sn.State().Blocks {
+		outside := ctx.Err() == nil && sn.ReadBlock(b, &rows) == nil
+		for i := 0; outside && i < rows.Len(); i++ {
+			outside = rows.Row(i)[at] < p.first || rows.Row(i)[at] > p.last
+		}
+		p.outside[b.Version()] = outside
+	}
+}
+
+// candidates returns the blocks that may hold events of the file.
+func (p *filePeriod) candidates(blocks []*engine.Block) []*engine.Block {
+	return slices.DeleteFunc(slices.Clone(blocks),
+		func(b *engine.Block) bool { return p != nil && p.outside[b.Version()] })
 }

@@ -40,14 +40,15 @@ const maxSetLines = 1 << 16
 
 // linePairs decides which stored row each row of a file stands for, in a table without a key.
 type linePairs struct {
-	pairs     *sorter.Sorter // (incoming row, stored row)
-	obsolete  *sorter.Sorter // stored rows that their group no longer has
-	known     bitset         // incoming rows whose set has stored rows
-	paired    bitset         // incoming rows that are stored; those not in `pairs` change nothing
-	partial   int            // groups of which the file has only a subset
-	ambiguous int            // new rows without a group that may be changed versions of stored rows
-	items     bool           // the label is a purchased item, not an outcome
-	events    bool           // the table is an event log; see dedup_lines_events.go
+	blocks    []*engine.Block // the stored blocks that may hold rows of the file
+	pairs     *sorter.Sorter  // (incoming row, stored row)
+	obsolete  *sorter.Sorter  // stored rows that their group no longer has
+	known     bitset          // incoming rows whose set has stored rows
+	paired    bitset          // incoming rows that are stored; those not in `pairs` change nothing
+	partial   int             // groups of which the file has only a subset
+	ambiguous int             // new rows without a group that may be changed versions of stored rows
+	items     bool            // the label is a purchased item, not an outcome
+	events    bool            // the table is an event log; see dedup_lines_events.go
 	// Of the groups that are both stored and in the file, `unrelated` counts those that have no line
 	// in common, and `related` the others. `surplus` counts the stored lines that got no successor.
 	related, unrelated, surplus int
@@ -131,7 +132,7 @@ func (p *linePairs) find(ctx context.Context, file *stagedRows, absent []string,
 	if err != nil {
 		return err
 	}
-	err = tx.EachRow(ctx, tx.Base().InOrder(), func(b *engine.Block, rows *engine.Rows, i int) error {
+	err = tx.EachRow(ctx, p.blocks, func(b *engine.Block, rows *engine.Rows, i int) error {
 		l, _ := describe(rows.Row(i))
 		if !sets.has(l[lineSet]%size) || rows.Meta[i].Hidden&table.HiddenErased != 0 {
 			return nil

@@ -30,6 +30,7 @@ type fileWriter struct {
 	upsert *upsert // nil if the table has neither a key nor ReplaceGroups
 
 	clock   *eventClock // nil unless the table is an event log
+	period  *filePeriod // nil unless the table is an event log that merges lines
 	blocked blockedRows
 	owners  *table.GroupOwners
 
@@ -69,6 +70,7 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	}
 	if schemas.MergesFiles(tx.Schema()) {
 		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src, f.file.to.Report), tx.Schema().Keyed()
+		f.period = newFilePeriod(im.table, tx.Schema())
 		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.Schema(), tx.Shape())
 		// Ignore an error here. The saved format options are loaded again when the file is read,
 		// and the error is reported then.
@@ -89,6 +91,7 @@ func (f *fileWriter) close() {
 // add stages one row, unless it is expired or blocked by a tombstone.
 func (f *fileWriter) add(line int, row schemas.Row) error {
 	f.clock.convert(row)
+	f.period.add(row)
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = report.Newest(report.AsOf, row, f.file.to.Now)
 	}
@@ -128,6 +131,7 @@ func (f *fileWriter) commit(
 	}
 	err := f.file.finish(ctx)
 	if err == nil {
+		f.period.survey(ctx)
 		err = f.tx.Lock(ctx)
 	}
 	if err == nil {
