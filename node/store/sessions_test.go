@@ -18,7 +18,7 @@ import (
 
 func visitsSchema(customers bool) *schemas.Schema {
 	s := &schemas.Schema{Name: "visits", Unit: "row", Label: "item", Baskets: true,
-		Columns: []schemas.Column{
+		ReplaceGroups: true, Columns: []schemas.Column{
 			{Name: "item", Kind: schemas.ID, Min: 1, Max: 50},
 			{Name: "at", Kind: schemas.Time, Required: true},
 			{Name: "session", Session: true},
@@ -154,6 +154,19 @@ func TestErasingACustomerCoversTheirSessions(t *testing.T) {
 	f.ok(err)
 	f.visit("a", "t/@-1=13 s/@-1=14")
 	f.wantItems("a", "3 6 7 10 11 12 13")
+}
+
+// An import destroys stored copies of the rows that it blocks. Another guest's event is no copy.
+func TestBlockedEventsDestroyNoEventsOfOtherGuests(t *testing.T) {
+	const events = "s/@-2=1 s/77@-1=2 u/@-2=1 u/@-1=2"
+	f := newForgetful(t)
+	f.eventLog("a", true)
+	f.visit("a", events)
+	f.erase("77")
+	for _, file := range []string{events, "s/@-2=1 s/77@-1=2"} {
+		f.visit("a", file)
+		f.wantItems("a", "1 2")
+	}
 }
 
 func TestErasureCoversASessionThatBeganAfterTheSearch(t *testing.T) {

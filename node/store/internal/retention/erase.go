@@ -20,8 +20,8 @@ import (
 //
 // The last two steps are idempotent, and OpenTables repeats them while an erasure is unfinished.
 
-// OrderErasure starts an erasure by storing the tombstones for a row owner and the owner's sessions.
-// The argument must be a result of FindOwner.
+// OrderErasure starts an erasure by storing the tombstones for a row owner and the owner's
+// sessions. The argument must be a result of FindOwner.
 func (n Node) OrderErasure(o *Owned) error {
 	if o.who == nil {
 		return errors.New("the row owner was not returned by FindOwner")

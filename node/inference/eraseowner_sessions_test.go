@@ -1,0 +1,81 @@
+package inference
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store"
+)
+
+// shopWithGuests serves an event recommender. In session s, a guest signs in as 7. The
+// sessions 7 and u are guests'.
+func shopWithGuests(t *testing.T) *basketShop {
+	own := &schemas.Schema{Name: "sales", Unit: "row", Label: "item", Baskets: true,
+		Columns: []schemas.Column{
+			{Name: "at", Kind: schemas.Time, Required: true},
+			{Name: "session", Session: true},
+			{Name: "customer", Owner: true},
+			{Name: "item", Kind: schemas.ID, Categories: []string{"a", "b", "c"}},
+			{Name: "history", Kind: schemas.Sequence, Length: 20, Max: 3, Of: "item", By: "session"},
+		}}
+	own.Complete()
+	return trainedShop(t, own, "at,session,customer,item\n",
+		"1,s,,a\n2,s,7,b\n1,7,,c\n1,u,,a\n1,v,8,a\n2,v,8,b\n3,v,8,c\n")
+}
+
+func (s *basketShop) wantForgotten(session string, want bool) {
+	s.t.Helper()
+	warnings := s.offer("session="+session, `"k":2`).warnings
+	if strings.Contains(warnings, "no events of this visitor") != want {
+		s.t.Errorf("session %s: warnings %q, want forgotten: %v", session, warnings, want)
+	}
+}
+
+func TestErasureReachesThePredictionsOfSessions(t *testing.T) {
+	s := shopWithGuests(t)
+	for _, session := range []string{"s", "7", "u"} {
+		s.wantForgotten(session, false)
+	}
+	cached := func(id string) (n int) {
+		o, err := s.deps.Tables.FindOwner(t.Context(), id, true)
+		s.must(err)
+		s.FindOwner(o)
+		if len(o.Gaps()) > 0 {
+			t.Errorf("the search for %s has the gaps %v", id, o.Gaps())
+		}
+		for _, model := range o.Predictions {
+			n += model.Count
+		}
+		return n
+	}
+	if n := cached("7"); n != 1 {
+		t.Errorf("customer 7 has %d predictions, want the one of session s", n)
+	}
+	eraseCustomer(t, s.Server, "7", func() {})
+	eraseCustomer(t, s.Server, "session:u", func() {})
+	for session, want := range map[string]int{"s": 0, "7": 1, "u": 0} {
+		if n := cached("session:" + session); n != want {
+			t.Errorf("session %s has %d predictions, want %d", session, n, want)
+		}
+		s.wantForgotten(session, want == 0)
+	}
+}
+
+func TestIndexFollowsTheExpiryOfGuestsAndTheirReturn(t *testing.T) {
+	s, ahead := shopWithGuests(t), time.Duration(0)
+	now := func() time.Time { return time.Now().Add(ahead) }
+	s.must(s.deps.Tables.SetKeep(store.Keep{Guests: time.Hour, Now: now, Machine: now}))
+	eraseCustomer(t, s.Server, "session:7", func() {})
+	s.wantForgotten("u", false)
+	ahead = 2 * time.Hour
+	s.must(s.Forget(nil, func() error {
+		_, err := s.deps.Tables.Expire(t.Context(), store.Sweep{Destroy: true})
+		return err
+	}))
+	s.wantForgotten("u", true)
+	s.wantForgotten("v", false)
+	s.post("rows", "session,item\n7,a\n")
+	s.wantForgotten("7", false)
+}
