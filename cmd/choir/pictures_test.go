@@ -32,7 +32,7 @@ func TestPictures(t *testing.T) {
 	}
 	for name, picture := range map[string]func(*testing.T) []byte{
 		"console.png": consolePicture, "curves.svg": curvesPicture, "round.svg": roundPicture,
-		"try.png": tryPicture,
+		"storefront.png": storefrontPicture, "try.png": tryPicture,
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(dir, name)
