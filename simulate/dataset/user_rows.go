@@ -26,6 +26,10 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, setting.At("schema", err)
 	}
+	if schemas.IsEventLog(schema) {
+		return nil, setting.At("schema", errors.New("the schema describes an event log, whose "+
+			"recommender needs a node's whole log; use choir try or choir simulate replay"))
+	}
 	if !schemas.HasHistoryColumns(schema) {
 		schema = schemas.WithHistoryColumns(schema)
 	}

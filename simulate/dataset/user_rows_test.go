@@ -123,3 +123,16 @@ func TestWarningsOfManyFilesAreSummarised(t *testing.T) {
 		t.Errorf("%q", w)
 	}
 }
+
+func TestEventLogsAreRefusedWithAdvice(t *testing.T) {
+	dir := fixture.Files(t, map[string]string{"e.csv": "at,session,item\n1,a,1\n", "e.json": `{
+		"name": "events", "unit": "event", "label": "item", "baskets": true, "columns": [
+		{"name": "at", "kind": "time", "required": true},
+		{"name": "session", "kind": "key", "session": true},
+		{"name": "item", "kind": "id", "min": 1, "max": 9, "required": true},
+		{"name": "history", "kind": "sequence", "length": 5, "max": 9, "of": "item", "by": "session"}]}`})
+	_, err := new(Loader).Load(DataSettings{Path: dir + "/e.csv", Schema: dir + "/e.json"}, 1)
+	if !strings.Contains(fmt.Sprint(err), "use choir try") {
+		t.Errorf("got %v", err)
+	}
+}
