@@ -60,10 +60,8 @@ func (o *orders) add(t *table, rows []Row) ([]basket.Later, error) {
 	customer, _ := t.schema.Place(t.history.By)
 	parsed := make(schemas.Row, t.schema.Values())
 	for _, r := range rows {
-		for i, name := range t.columns {
-			if err := o.growth.Set(parsed, name, r.value(i)); err != nil {
-				return nil, err
-			}
+		if err := t.parse(o.growth, r, parsed); err != nil {
+			return nil, err
 		}
 		o.log.Add(o.growth.Schema(), parsed, basket.Test)
 		o.names[parsed[customer]] = r[t.owner]
@@ -121,16 +119,25 @@ func (p *Player) storedPurchases(node int) (*basket.Log, error) {
 // nextBasket requests recommendations from a node, for a customer or for the given items.
 func (f *Fleet) nextBasket(
 	ctx context.Context, node int, customer string, given []string, onlyNew bool,
-) (items []string, err error) {
-	input := inference.Tensor{Name: f.table.history.By, Datatype: "BYTES", Shape: []int{1},
-		Data: []any{customer}}
+) ([]string, error) {
+	input := textInput(f.table.history.By, customer)
 	if given != nil {
 		list, _ := json.Marshal(given) // cannot fail for strings
-		input.Name, input.Data = f.table.history.Name, []any{string(list)}
+		input = textInput(f.table.history.Name, string(list))
 	}
-	request := map[string]any{"parameters": map[string]any{"only_new": onlyNew},
-		"inputs": []inference.Tensor{input}}
+	return f.recommend(ctx, node, map[string]any{"only_new": onlyNew}, input)
+}
+
+func textInput(name, value string) inference.Tensor {
+	return inference.Tensor{Name: name, Datatype: "BYTES", Shape: []int{1}, Data: []any{value}}
+}
+
+// recommend sends a request with one row to a node, and returns the recommended items.
+func (f *Fleet) recommend(
+	ctx context.Context, node int, parameters map[string]any, inputs ...inference.Tensor,
+) (items []string, err error) {
 	var reply inferResponse
+	request := map[string]any{"parameters": parameters, "inputs": inputs}
 	if err := f.call(ctx, node, "/infer", request, &reply); err != nil {
 		return nil, err
 	}

@@ -2,10 +2,13 @@ package replay
 
 import (
 	"fmt"
+	"slices"
 
 	"choir.example/internal/basket"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
+	"choir.example/model/task"
 )
 
 // BasketCounts holds the numbers of baskets that a basket recommender's metrics are means over.
@@ -21,30 +24,73 @@ func (c *BasketCounts) String() string {
 		"history (at most %d baskets)", format.Count(c.All, "basket"), c.New, c.Short, basket.ShortHistory)
 }
 
+// EventCounts holds the numbers of predictions that the metrics of an event log are means over.
+type EventCounts struct {
+	All       int64 `json:"all"`
+	New       int64 `json:"new"`      // next items that the session did not have yet
+	Repeated  int64 `json:"repeated"` // the other next items
+	Purchases int64 `json:"purchases"`
+}
+
+// String explains the metrics in one line.
+func (c *EventCounts) String() string {
+	return fmt.Sprintf("NDCG@10 covers %s predicted in real time: %d with an item new to the "+
+		"session, %d with a repeated item, and %s", format.Count(c.All, "event"), c.New, c.Repeated,
+		format.Count(c.Purchases, "purchase"))
+}
+
+// Coverage says which baskets or events were scored. It returns "" if rows were scored.
+func (s *Scores) Coverage() string {
+	switch {
+	case s.Events != nil:
+		return s.Events.String()
+	case s.Baskets != nil:
+		return s.Baskets.String()
+	}
+	return ""
+}
+
 // compareBaskets is Player.scoreRows for a basket recommender. The gain is that on the first slice.
-func (r *Result) compareBaskets(all []scorecard.Slice) {
+func (r *Result) compareBaskets(schema *schemas.Schema) {
+	log := scorecard.LogOf(schema)
 	for _, p := range r.Periods {
-		p.summariseBaskets()
+		p.summariseBaskets(log)
 		r.servedBaskets = append(r.servedBaskets, p.servedBaskets...)
 		r.firstBaskets = append(r.firstBaskets, p.firstBaskets...)
 	}
-	r.summariseBaskets()
-	served, strongest := r.servedBaskets, all[0].Strongest(r.servedBaskets)
-	r.metrics, r.BaselineName = scorecard.BasketFigures(), strongest.Name
+	r.metrics = r.summariseBaskets(log)
+	served, all := r.servedBaskets, scorecard.ShownSlices(schema, r.servedBaskets)
+	strongest := all[0].Strongest(served)
+	r.BaselineName = strongest.Name
 	r.GainOverBaseline = all[0].Compare(served, strongest.Of(served), scorecard.JointConfidence(all))
 	r.compared, r.AgainstBaseline = r.metrics[0], scorecard.BasketVerdict(served)
 }
 
-func (s *Scores) summariseBaskets() {
-	s.Served, s.First = meansOf(s.servedBaskets), meansOf(s.firstBaskets)
-	s.Baseline = meansOf(scorecard.Popularity.Of(s.servedBaskets))
-	s.BuyAgain, s.Baskets = meansOf(scorecard.BuyAgain.Of(s.servedBaskets)), &BasketCounts{}
-	if e := basket.Sum(s.servedBaskets); e.Examples > 0 {
-		*s.Baskets = BasketCounts{e.Examples, e.Sums[basket.SumNew] / basket.SumUnit,
-			e.Sums[basket.SumShort] / basket.SumUnit}
+// summariseBaskets computes the metrics and returns their list. For an event log, it omits the
+// slices that have no events.
+func (s *Scores) summariseBaskets(log *scorecard.Log) []task.Figure {
+	e, figures := basket.Sum(s.servedBaskets), slices.Clone(log.Figures)
+	count := func(sum int) int64 {
+		if sum >= len(e.Sums) {
+			return 0
+		}
+		return e.Sums[sum] / basket.SumUnit
 	}
-}
-
-func meansOf(outcomes []basket.Outcome) Metrics {
-	return selectMetrics(scorecard.CombineBaskets(outcomes), scorecard.BasketFigures())
+	means := func(outcomes []basket.Outcome) Metrics {
+		return selectMetrics(scorecard.CombineBaskets(outcomes), figures)
+	}
+	if own := log.Own.Of(s.servedBaskets); log == scorecard.EventLog {
+		c := &EventCounts{e.Examples, count(basket.SumNew), count(basket.SumRepeat),
+			count(basket.SumPurchase)}
+		empty := map[string]bool{"new_ndcg@10": c.New == 0, "repeat_ndcg@10": c.Repeated == 0,
+			"purchase_ndcg@10": c.Purchases == 0}
+		figures = slices.DeleteFunc(figures, func(f task.Figure) bool { return empty[f.Key] })
+		s.RecentlyViewed, s.Events = means(own), c
+	} else {
+		s.BuyAgain = means(own)
+		s.Baskets = &BasketCounts{e.Examples, count(basket.SumNew), count(basket.SumShort)}
+	}
+	s.Served, s.First = means(s.servedBaskets), means(s.firstBaskets)
+	s.Baseline = means(scorecard.Popularity.Of(s.servedBaskets))
+	return figures
 }

@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -27,16 +29,12 @@ func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) e
 	if len(rows) == 0 {
 		return nil
 	}
-	var file bytes.Buffer
-	lines := [][]string{f.table.columns}
-	for _, r := range rows {
-		lines = append(lines, r)
-	}
-	if err := csv.NewWriter(&file).WriteAll(lines); err != nil {
+	file, err := f.table.csv(rows)
+	if err != nil {
 		return err
 	}
 	name := f.Members[at].Name
-	_, err := f.Node(name).Store().Import(ctx, &file, node.Source{Name: period + ".csv",
+	_, err = f.Node(name).Store().Import(ctx, file, node.Source{Name: period + ".csv",
 		CSV: readers.CSV{Separator: ',', Numbers: dialects.NumbersPoint, AsIs: true}})
 	if err != nil {
 		return fmt.Errorf("import on %s: %w", name, err)
@@ -44,7 +42,31 @@ func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) e
 	return nil
 }
 
-// requestRows is the maximum number of rows in one prediction request.
+// post is like Import, but sends the rows to the node's route for new rows.
+func (f *Fleet) post(ctx context.Context, at int, rows []Row) error {
+	path := "/v2/tables/" + url.PathEscape(f.table.schema.Name) +
+		"/rows?format=csv&separator=,&as_is&numbers=" + dialects.NumbersPoint
+	for some := range slices.Chunk(rows, requestRows) {
+		body, err := f.table.csv(some)
+		if err == nil {
+			err = f.send(ctx, at, http.MethodPost, path, body, &struct{}{})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *table) csv(rows []Row) (*bytes.Buffer, error) {
+	lines, file := [][]string{t.columns}, &bytes.Buffer{}
+	for _, r := range rows {
+		lines = append(lines, r)
+	}
+	return file, csv.NewWriter(file).WriteAll(lines)
+}
+
+// requestRows is the maximum number of rows in one request.
 const requestRows = 1024
 
 // pendingFeedback holds the id and the true outcomes of a served request, to be sent later as
@@ -221,7 +243,7 @@ func (f *Fleet) sendFeedback(ctx context.Context, at int, pending []pendingFeedb
 // call sends a request for the job's model to a node. It uses GET if body is nil, and POST
 // otherwise.
 func (f *Fleet) call(ctx context.Context, at int, path string, body, reply any) error {
-	name, method := f.Members[at].Name, http.MethodGet
+	method := http.MethodGet
 	var text bytes.Buffer
 	if body != nil {
 		method = http.MethodPost
@@ -229,8 +251,15 @@ func (f *Fleet) call(ctx context.Context, at int, path string, body, reply any) 
 			return err
 		}
 	}
-	req, err := http.NewRequestWithContext(ctx, method,
-		"http://localhost/v2/models/"+f.job.Spec.Model+path, &text)
+	return f.send(ctx, at, method, "/v2/models/"+f.job.Spec.Model+path, &text, reply)
+}
+
+// send passes a request to a node's handler, and decodes the JSON reply.
+func (f *Fleet) send(
+	ctx context.Context, at int, method, path string, body io.Reader, reply any,
+) error {
+	name := f.Members[at].Name
+	req, err := http.NewRequestWithContext(ctx, method, "http://localhost"+path, body)
 	if err != nil {
 		return err
 	}

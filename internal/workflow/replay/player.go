@@ -27,7 +27,8 @@ type Player struct {
 	first    *firstModel
 	firstRun Activity // the job's first run
 	periods  []*Period
-	orders   []*orders // by node; nil unless the model is a basket recommender
+	orders   []*orders    // by node; nil unless the model recommends from a purchase log
+	events   *eventSample // nil unless the rows are an event log
 	// calibration adds the ratio of the mean prediction to the mean label to the metrics.
 	calibration bool
 }
@@ -38,7 +39,7 @@ func NewPlayer(
 ) (_ *Player, err error) {
 	p := &Player{
 		calibration: jobspec.Declare(c.Job.Spec).Privacy.Protects() && eval.HasMeanRatio(schema)}
-	if c.trainsBaskets() {
+	if c.trainsBaskets() && !schemas.IsEventLog(schema) {
 		for range nodes {
 			p.orders = append(p.orders, newOrders(schema))
 		}
@@ -61,7 +62,7 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 			}
 			if p.orders != nil {
 				_, err = p.orders[node].add(p.table, rows)
-			} else {
+			} else if p.events == nil {
 				_, err = p.Members[node].queries(p.table, rows)
 			}
 			if err != nil {
@@ -81,11 +82,17 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 
 // Play replays one period. It requests and records predictions for the period's rows,
 // and then delivers the rows to the nodes. If feedback is true, the labels are sent as
-// feedback on those predictions. Otherwise the rows are imported.
+// feedback on those predictions. Otherwise the rows are imported. For an event log, see playEvents.
 func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period, error) {
 	scored := &Period{Name: batch.Name, x: batch.x, answers: make([][]*answer, len(batch.Rows))}
 	for node, rows := range batch.Rows {
 		scored.Rows += len(rows)
+		if p.events != nil {
+			if err := p.playEvents(ctx, node, rows, &scored.Scores); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		pending, err := p.record(ctx, node, batch, feedback, scored)
 		if err != nil {
 			return nil, err

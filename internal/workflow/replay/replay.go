@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
@@ -52,10 +53,16 @@ func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
 		return nil, usererr.Usage("--feedback cannot be used with a label delay or a horizon of "+
 			"several steps, because nodes keep their predictions for only a day", "omit --feedback")
 	}
-	if c.trainsBaskets() {
-		if f, err = f.byCustomer(); err != nil {
-			return nil, err
+	events := schemas.IsEventLog(f.source.Schema)
+	if events {
+		if err = f.checkEvents(c); err == nil {
+			f, err = f.byVisitor()
 		}
+	} else if c.trainsBaskets() {
+		f, err = f.byCustomer()
+	}
+	if err != nil {
+		return nil, err
 	}
 	if len(f.nodes) == 1 { // a single series
 		c.Job.Spec.MinimumCohort = 1
@@ -65,6 +72,9 @@ func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, p.Close()) }()
+	if events {
+		p.events = f.newEventSample()
+	}
 	if err := p.Begin(ctx, f.periods[:f.first]); err != nil {
 		return nil, err
 	}

@@ -18,6 +18,8 @@ func (r *Result) Summary() string {
 	way := "imports"
 	if r.Feedback {
 		way = "feedback"
+	} else if r.Events != nil {
+		way = "posted events"
 	}
 	return fmt.Sprintf(
 		"%s: %s to train the first model, then %s in %s (by column %s, starting at %s, every %s), "+
@@ -35,9 +37,9 @@ func (r *Result) Verdict() string {
 	case r.AgainstBaseline == scorecard.TooFewRows:
 		return "There are too few rows to compare the served model with the baseline (" +
 			r.BaselineName + ")."
-	case r.Baskets != nil && better:
+	case r.Coverage() != "" && better:
 		text = "beats popularity, and is not clearly worse than a baseline"
-	case r.Baskets != nil:
+	case r.Coverage() != "":
 		text = "does not beat popularity, or is clearly worse than a baseline"
 	case better:
 		text = "is better than the baseline"
@@ -112,6 +114,10 @@ func (r *Result) MetricRows() (lines [][]string) {
 
 // Sources returns the names of the sources of predictions.
 func (s *Scores) Sources() []string {
+	if s.Events != nil {
+		return []string{"served", "first model", scorecard.Popularity.Name,
+			scorecard.RecentlyViewed.Name}
+	}
 	if s.Baskets != nil {
 		return []string{"served", "first model", scorecard.Popularity.Name, scorecard.BuyAgain.Name}
 	}
@@ -119,6 +125,9 @@ func (s *Scores) Sources() []string {
 }
 
 func (s *Scores) bySource() []Metrics {
+	if s.Events != nil {
+		return []Metrics{s.Served, s.First, s.Baseline, s.RecentlyViewed}
+	}
 	return []Metrics{s.Served, s.First, s.Baseline, s.BuyAgain}[:len(s.Sources())]
 }
 

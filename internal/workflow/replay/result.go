@@ -67,6 +67,9 @@ type Scores struct {
 	// Only a basket recommender has these two. Its Baseline is recent popularity.
 	BuyAgain Metrics       `json:"buy_again,omitzero"`
 	Baskets  *BasketCounts `json:"baskets,omitempty"`
+	// These take their place for an event log.
+	RecentlyViewed Metrics      `json:"recently_viewed,omitzero"`
+	Events         *EventCounts `json:"events,omitempty"`
 
 	servedBaskets, firstBaskets []basket.Outcome
 }
@@ -95,8 +98,8 @@ func (p *Player) result(f *File, c Config) (*Result, error) {
 			r.FirstRows += len(batch.arriving(node))
 		}
 	}
-	if p.orders != nil {
-		r.compareBaskets(scorecard.BasketSlices(p.table.schema))
+	if c.trainsBaskets() {
+		r.compareBaskets(p.table.schema)
 	} else if err := p.scoreRows(f, r); err != nil {
 		return nil, fmt.Errorf("score the predictions: %w", err)
 	}

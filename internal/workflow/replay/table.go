@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 )
@@ -23,6 +24,7 @@ type table struct {
 	// These indexes in `columns` identify a row's first entity with a history, its series, its group
 	// and its owner. Each may be empty.
 	entity, series, group, rowOwner []int
+	session, search                 []int // likewise, for an event log
 }
 
 // Row holds one string for each column of a table, in canonical form. A missing value is "".
@@ -54,6 +56,12 @@ func newTable(s *schemas.Schema) *table {
 		if c.Owner {
 			t.rowOwner = []int{len(t.columns)}
 		}
+		if c.Session {
+			t.session = []int{len(t.columns)}
+		}
+		if c.Search {
+			t.search = []int{len(t.columns)}
+		}
 		if c.Of == "" {
 			t.columns = append(t.columns, c.Name)
 		}
@@ -81,6 +89,16 @@ func (r Row) join(columns []int) string {
 		id = append(id, r[column])
 	}
 	return strings.Join(id, "\x00")
+}
+
+// parse reads r into a row of g's schema, which must have started as the table's.
+func (t *table) parse(g *growth.Growth, r Row, into schemas.Row) error {
+	for i, name := range t.columns {
+		if err := g.Set(into, name, r.value(i)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // read parses the inputs of queries as rows of a job's schema.

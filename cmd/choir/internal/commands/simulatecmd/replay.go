@@ -266,8 +266,8 @@ func printReplay(w io.Writer, r *replay.Result) error {
 	if err := table.Print(w, ""); err != nil {
 		return err
 	}
-	if r.Baskets != nil {
-		fmt.Fprintf(w, "\n%v\n", r.Baskets)
+	if coverage := r.Coverage(); coverage != "" {
+		fmt.Fprintf(w, "\n%s\n", coverage)
 	}
 	fmt.Fprintf(w, "\n%s\n", r.Verdict())
 	if warning := r.CalibrationWarning(); warning != "" {
