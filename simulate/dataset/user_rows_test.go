@@ -130,7 +130,8 @@ func TestEventLogsAreRefusedWithAdvice(t *testing.T) {
 		{"name": "at", "kind": "time", "required": true},
 		{"name": "session", "kind": "key", "session": true},
 		{"name": "item", "kind": "id", "min": 1, "max": 9, "required": true},
-		{"name": "history", "kind": "sequence", "length": 5, "max": 9, "of": "item", "by": "session"}]}`})
+		{"name": "history", "kind": "sequence", "length": 5, "max": 9, "of": "item",
+		"by": "session"}]}`})
 	_, err := new(Loader).Load(DataSettings{Path: dir + "/e.csv", Schema: dir + "/e.json"}, 1)
 	if !strings.Contains(fmt.Sprint(err), "use choir try") {
 		t.Errorf("got %v", err)

@@ -64,9 +64,9 @@ func TestEventsAreComparedInTheirOwnWords(t *testing.T) {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in %s", want, text)
 		}
+		text = strings.NewReplacer(": baskets", "", ">baskets<", "").Replace(text) // the model's name
 		for _, word := range []string{"basket", "customer", "buy-again", "buy_again", "secret"} {
-			if strings.Contains(strings.NewReplacer(": baskets", "", "node: baskets", "", ">baskets<", "").
-				Replace(text), word) {
+			if strings.Contains(text, word) {
 				t.Errorf("%q in %s", word, text)
 			}
 		}

@@ -24,8 +24,8 @@ func (r *Result) releaseSummary() string {
 func (r *Result) releaseNotes() []string {
 	source := "The test rows arrived after the release."
 	if r.Release.Reserved && r.Slices != nil {
-		source = fmt.Sprintf("The test %ss are the newest of half of the %ss, and any since the release.",
-			r.Log().Unit, r.Log().Person)
+		source = fmt.Sprintf("The test %ss are the newest of half of the %ss, and any since the "+
+			"release.", r.Log().Unit, r.Log().Person)
 	} else if r.Release.Reserved {
 		source = "The test rows are the table's test split."
 	} else if r.Release.Recorded {

@@ -62,7 +62,8 @@ func (r *Result) HasEvents() bool { return r.Log() == scorecard.EventLog }
 // compareBaskets records a trial's metrics and gains, and sets the outcome. Outside r.Slices, gains
 // are those on the first slice.
 func (r *Result) compareBaskets(t *basketTrial) {
-	parts, log := scorecard.ShownSlices(t.Schema, slices.Concat(t.served...)), scorecard.LogOf(t.Schema)
+	log := scorecard.LogOf(t.Schema)
+	parts := scorecard.ShownSlices(t.Schema, slices.Concat(t.served...))
 	for _, part := range parts {
 		r.Slices = append(r.Slices, t.compareOn(part, scorecard.JointConfidence(parts)))
 	}
