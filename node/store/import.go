@@ -66,6 +66,9 @@ func (s *Store) ImportIDX(
 // `token` is an idempotency token, which makes Append safe to retry. If the token was used in the
 // last seven days, Append only restores the batch's rows that Repair has dropped. If the token is
 // empty and the table has no key, the batch's digest is used as the token.
+//
+// In an event log, an event without a time gets the store's time. A batch with such events is a
+// retry only if it has a token, and a retry restores none of its rows.
 func (s *Store) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
