@@ -61,8 +61,8 @@ func (b *EventBacktest) Cases(sampled func() bool) (later []LaterEvent) {
 	return later
 }
 
-// Score returns the outcome of a given prediction. That consists of two lists of at most TopK items,
-// without and with Query.OnlyNew. The second matters only if e.Own.HasNew is true.
+// Score returns the outcome of a given prediction. That consists of two lists of at most TopK
+// items, without and with Query.OnlyNew. The second matters only if e.Own.HasNew is true.
 func (e LaterEvent) Score(all, onlyNew []string) Outcome {
 	gain := func(list []string) float64 {
 		if rank := slices.Index(list, e.item); rank >= 0 {

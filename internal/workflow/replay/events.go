@@ -54,7 +54,8 @@ func (f *File) checkEvents(c Config) error {
 }
 
 // byVisitor returns the file with a session's rows on one node, and a customer's sessions too,
-// unless a column assigns the rows. A visitor's rows with the same time are adjacent, in file order.
+// unless a column assigns the rows. A visitor's rows with the same time are adjacent, in file
+// order.
 func (f *File) byVisitor() (*File, error) {
 	g, rows, t := *f, slices.Clone(f.rows), f.table
 	g.nodes, g.periods, g.first = nil, nil, 0

@@ -18,8 +18,8 @@ const eventsSchema = `{name: events, unit: event, label: item, baskets: true, re
   {name: history, kind: sequence, length: 5, max: 60, of: item, by: session}]}`
 
 // eventFile returns three days with 40 sessions each. A visitor searches, views the result and the
-// next two items, returns to the result, and buys two items in one order. A quarter sign in for that.
-// Every other visitor's search is on the row of the first view.
+// next two items, returns to the result, and buys two items in one order. A quarter sign in for
+// that. Every other visitor's search is on the row of the first view.
 func eventFile(t *testing.T) (*File, Config) {
 	text, rng := "at,session,user,kind,item,term\n", rand.New(rand.NewPCG(1, 2))
 	for s := range 120 {
@@ -44,7 +44,8 @@ func eventFile(t *testing.T) (*File, Config) {
 		add(3, "buy", first+1, "")
 	}
 	schema, job := readJob(t, eventsSchema, "")
-	f, err := Read(Source{File: strings.NewReader(text), Schema: schema, From: "2026-03-03", Nodes: 2})
+	f, err := Read(Source{File: strings.NewReader(text), Schema: schema, From: "2026-03-03",
+		Nodes: 2})
 	must(t, err)
 	return f, Config{Job: job}
 }
@@ -56,7 +57,8 @@ func TestNodesServeWhatTheEvaluationMeasures(t *testing.T) {
 		f, c := eventFile(t)
 		r, err := Run(testseed.Context(t), f, c)
 		must(t, err)
-		if *r.Events != (EventCounts{All: 240, New: 120, Repeated: 40, Purchases: 80}) || r.Rows != 260 {
+		if *r.Events != (EventCounts{All: 240, New: 120, Repeated: 40, Purchases: 80}) ||
+			r.Rows != 260 {
 			t.Errorf("%s; %s", r.Coverage(), r.Summary())
 		}
 		if !maps.Equal(r.Served, r.First) || r.Served["new_ndcg@10"] < .7 ||
