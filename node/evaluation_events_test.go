@@ -57,7 +57,8 @@ func (w *webShop) release(trained bool) *model.Model {
 	spec := fedtest.Must(model.Head{Recommend: model.RecommendEvents, Repeats: true}.Spec(
 		model.Architecture{Name: "next-item"}.For(s), s.Input(), 41, 41))
 	rows := fedtest.Must(storetest.Rows(w.Store(), s))
-	m := &model.Model{Name: "item", Variant: "float32", Schema: s, Network: fedtest.Must(spec.Compile()),
+	m := &model.Model{Name: "item", Variant: "float32", Schema: s,
+		Network:    fedtest.Must(spec.Compile()),
 		Statistics: fedtest.Must(schemas.NewStatistics(s, schemas.Collect(s, rows)))}
 	m.Params = m.Network.Initial(1)
 	reader := fedtest.Must(w.evaluator.RowsFor(s, acceptance.Basis{}))

@@ -94,6 +94,7 @@ var layers = map[string][]string{
 	"internal/auditreport": {"internal/job", "internal/present", "model", "fedavg", "privacy",
 		"proto"},
 	"internal/testutil/audittest": {"internal/job", "model", "fedavg", "privacy"},
+	"internal/testutil/browsing":  {"internal/data", "model"},
 
 	"coordinator/state":    shared,
 	"coordinator/web":      sharedAnd("coordinator/state"),
