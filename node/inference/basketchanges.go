@@ -11,9 +11,9 @@ import (
 	"choir.example/node/store"
 )
 
-// An index holds the rows of its snapshot, plus the rows that were posted while it lacked some other
-// change. To reach a later snapshot, it applies the differences between their blocks, apart from
-// those posted rows.
+// An index holds the rows of its snapshot, plus the rows that were posted while it lacked some
+// other change. To reach a later snapshot, it applies the differences between their blocks, apart
+// from those posted rows.
 
 // postedRows counts how often each row was added, minus how often it was removed.
 type postedRows map[string]postedRow
@@ -82,8 +82,8 @@ type changes struct {
 	posted   postedRows
 }
 
-// takeChanges compares the index with its table, to which the server must not be writing. The caller
-// must apply the result. An index that is in use also rejects changes that require new weights.
+// takeChanges compares the index with its table, to which the server must not be writing. The
+// caller must apply the result. An index that is in use rejects changes that require new weights.
 func (p *purchases) takeChanges(inUse bool) (c changes, _ error) {
 	if p.table == nil {
 		return c, nil

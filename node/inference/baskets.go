@@ -33,8 +33,8 @@ type purchases struct {
 	related bool         // whether the release can use the table's rows
 	latest  float64      // the newest time in the table, as stored
 	tunedOn int          // number of rows when the weights were chosen
-	// The index has the rows of `snapshot` and `posted`; see basketchanges.go. The snapshot stays open,
-	// so that replaced rows can be read. It is nil without a table, and after a failed update.
+	// The index has the rows of `snapshot` and `posted`; see basketchanges.go. The snapshot stays
+	// open, so that replaced rows can be read. It is nil without a table, or after a failed update.
 	snapshot *store.Snapshot
 	posted   postedRows
 	closed   bool
@@ -179,7 +179,7 @@ func (p *purchases) add(own *schemas.Schema, row schemas.Row, timeAt int) {
 	}
 }
 
-// change adds a row if sign is 1, and removes it if sign is -1. It reports whether that had an effect.
+// change adds a row if sign is 1, and removes it if sign is -1. It reports whether it did.
 func (p *purchases) change(own *schemas.Schema, row schemas.Row, sign int) bool {
 	before := p.Log.Len()
 	switch {

@@ -15,7 +15,7 @@ import (
 //   - After much growth, a second index is loaded and tuned, and then takes its place.
 //
 // A request waits only if rows were removed, a setting changed, or a caller changed the table
-// without telling the server. Posts wait for none of these.
+// without telling the server. Loading an index never holds the table's lock.
 
 // Import calls `add`, which imports a file into the table, and then updates the table's basket
 // recommenders. Until it returns, they serve without the file's rows.
@@ -139,7 +139,7 @@ func (h *histories) readPurchases() error {
 	}
 }
 
-// followable returns the index in use if it lacks at most some rows of its table, and otherwise nil.
+// followable returns the index in use if it lacks at most some rows of its table, or else nil.
 func (h *histories) followable() *purchases {
 	table, err := h.deps.table(h.schema)
 	local := h.usesLocalSales()

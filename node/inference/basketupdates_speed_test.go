@@ -54,7 +54,7 @@ func (g *traffic) rows(from, to int) string {
 
 // BenchmarkBesideWrites measures the p99 latency of 500 requests per second over HTTP, to a table
 // of a million rows. Each iteration has ten seconds without writes. It then has ten seconds with
-// 100 posted rows per second and an import of 10,000 rows. The ratio of the two should be at most 3.
+// 100 posted rows per second and an import of 10,000 rows. Their ratio should be at most 3.
 func BenchmarkBesideWrites(b *testing.B) {
 	const phase, imported, posted = 10 * time.Second, 10_000, 1000
 	for _, kind := range []string{"events", "baskets"} {

@@ -66,7 +66,7 @@ func TermIgnored(s *schemas.Schema) string {
 		schemas.SearchColumn(s).Name)
 }
 
-// WarnWithoutNode warns about the inputs of a row that an event recommender's model file cannot use.
+// WarnWithoutNode warns about a row's inputs that an event recommender's model file cannot use.
 func WarnWithoutNode(s *schemas.Schema, row schemas.Row, w *Warnings) {
 	places, history := schemas.EventPlaces(s), schemas.PurchaseHistory(s)
 	if _, end := s.Place(history.Name); places.HasVisitor(row) && row[end-1] == 0 {
