@@ -7,6 +7,7 @@ import (
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // The owner column identifies the customer to whom a row belongs, and is needed to erase that
@@ -54,6 +55,11 @@ func (c *collection) checkOwnerInAll(owner *sharedColumn) error {
 // detected owner column might prevent the files from being imported. In that case, the schema gets
 // no owner column, and a warning is added.
 func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
+	if k := slices.IndexFunc(out.Schema.Columns, isOwner); k >= 0 && c.events {
+		if err := c.checkOwnerInAll(c.column(out.Schema.Columns[k].Name)); err != nil {
+			return usererr.WithHint(err, "add the column with empty cells, or pass --owner none")
+		}
+	}
 	owner := c.chooseOwner(all, out)
 	if owner == nil {
 		c.skipOtherOwners(out) // a recommender has its owner column already

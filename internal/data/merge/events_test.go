@@ -23,7 +23,8 @@ func TestDraftsOfEventLogs(t *testing.T) {
 		other         *schemas.Schema
 		message, want string
 	}{
-		{log(event("order"), "s", ""), "search column q is missing from b", "[view buy order] [buy order]"},
+		{log(event("order"), "s", ""), "search column q is missing from b",
+			"[view buy order] [buy order]"},
 		{log(event("buy"), "s", ", ignore: [q]"), "search column q is ignored in b", "[view buy] [buy]"},
 		{log("", "u", ""), "only one of a and b is an event log", ""},
 		{log(", {name: q, search: true}", "u", ""), "session column s is missing from b", ""},

@@ -163,6 +163,8 @@ func TestEventFlags(t *testing.T) {
 		"no owner": {files: shop, flags: DraftFlags{Owner: "none"}, not: all("owner: true")},
 		"no visitor": {files: unnamed, flags: DraftFlags{Event: "b"},
 			refusal: "no session or customer column"},
+		"a shop without customers": {jointOnly: true, refusal: "(?s)b.csv has no column.*--owner none",
+			files: append(shop, eventLog("event_time,session_id,product_id", "time session p1|p2"))},
 		"no time": {files: all(eventLog("a,sku", "session item")), flags: DraftFlags{Session: "a"},
 			refusal: "no time column"},
 		"too many kinds": {files: all(eventLog("at,session,b,sku", "time session row item")),

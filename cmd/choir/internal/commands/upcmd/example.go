@@ -94,7 +94,8 @@ func predictExample(
 		return nil, nil
 	}
 	if session := schemas.SessionColumn(schema); session != nil {
-		e.Inputs = slices.Insert(e.Inputs, 0, tensor{session.Name, "BYTES", []int{1}, []any{exampleOwner}})
+		e.Inputs = slices.Insert(e.Inputs, 0,
+			tensor{session.Name, "BYTES", []int{1}, []any{exampleOwner}})
 	} else {
 		e.Inputs = append(e.Inputs, exampleOwnerInputs(table)...)
 	}
@@ -125,9 +126,9 @@ func postEventCommand(file localnode.File, s *schemas.Schema) string {
 	if err != nil {
 		token = "http.token"
 	}
-	return fmt.Sprintf(`curl -H "Authorization: Bearer $(cat %s)" \`+"\n    -d %s %s/v2/tables/%s/rows",
-		cli.ShellQuote(token), format.OneLine(cli.ShellQuote(string(body))), file.URL(),
-		url.PathEscape(s.Name))
+	return fmt.Sprintf("curl -H \"Authorization: Bearer $(cat %s)\" \\\n    -d %s %s",
+		cli.ShellQuote(token), format.OneLine(cli.ShellQuote(string(body))),
+		file.URL()+"/v2/tables/"+url.PathEscape(s.Name)+"/rows")
 }
 
 // exampleOwnerInputs returns a sample input for each column that holds a customer ID. The node's
