@@ -30,11 +30,11 @@ import (
 type eraseCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Owner       string        `xor:"id" required:"" help:"The customer's id. It ends up in your shell history; use --owner-file to avoid that." placeholder:"ID"`
-	OwnerFile   string        `xor:"id" required:"" help:"File that contains the customer's id; - reads standard input." placeholder:"FILE"`
-	Session     string        `xor:"id" required:"" help:"A guest's session id." placeholder:"ID"`
-	SessionFile string        `xor:"id" required:"" help:"File that contains a guest's session id; - reads standard input." placeholder:"FILE"`
-	Device      string        `xor:"id" required:"" help:"Destroy all rows of this device, whatever their customer id." placeholder:"NAME"`
+	Owner       string        `xor:"id" required:"" help:"The customer's id. It ends up in your shell history; use --owner-file to avoid that." placeholder:"ID" group:"What to erase:"`
+	OwnerFile   string        `xor:"id" required:"" help:"File that contains the customer's id; - reads standard input." placeholder:"FILE" group:"What to erase:"`
+	Session     string        `xor:"id" required:"" help:"A guest's session id." placeholder:"ID" group:"What to erase:"`
+	SessionFile string        `xor:"id" required:"" help:"File that contains a guest's session id; - reads standard input." placeholder:"FILE" group:"What to erase:"`
+	Device      string        `xor:"id" required:"" help:"Destroy all rows of this device, whatever their customer id." placeholder:"NAME" group:"What to erase:"`
 	Nodes       []string      `help:"The nodes on which this id identifies the customer." placeholder:"NAME" identifier:""`
 	AllNodes    bool          `help:"Send the order to all current nodes except devices. Use this only if the id identifies the same customer on each."`
 	Again       uint64        `help:"Number of an earlier order to repeat for the same customer. The new order goes to the nodes that have not completed the earlier one, and their confirmations close both orders." placeholder:"ORDER"`
