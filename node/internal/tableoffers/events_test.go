@@ -1,6 +1,7 @@
 package tableoffers
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -14,10 +15,10 @@ import (
 func TestOffersOfEventLogs(t *testing.T) {
 	log := func(columns, by string) *schemas.Schema {
 		s := &schemas.Schema{}
-		err := s.UnmarshalJSON([]byte(`{"name":"log","unit":"row","label":"i","baskets":true,
+		err := json.Unmarshal([]byte(`{"name":"log","unit":"row","label":"i","baskets":true,
 			"grow":true,"replaceGroups":true,"columns":[{"name":"t","kind":"time"},
 			{"name":"u","owner":true},{"name":"i","kind":"id","categories":["a","b"]},` + columns + `
-			{"name":"h","kind":"sequence","length":2,"max":2,"of":"i","by":"` + by + `"}]}`))
+			{"name":"h","kind":"sequence","length":2,"max":2,"of":"i","by":"` + by + `"}]}`), s)
 		if err != nil {
 			t.Fatal(err)
 		}
