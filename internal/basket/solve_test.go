@@ -86,7 +86,8 @@ func TestRarePairsDoNotAffectTheModel(t *testing.T) {
 		t.Error("counts below the threshold changed the model")
 	}
 	// The same sum gives the same bits on every processor.
-	digest := fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, before)))
+	digest := fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "{%v %v %v %v %v}", before.width,
+		before.weights, before.neighbours, before.popularity, before.customers)))
 	if digest != "0c7bb69ae4d25e5c" {
 		t.Errorf("the model's digest is %s", digest)
 	}
