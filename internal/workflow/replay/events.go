@@ -42,6 +42,10 @@ func (f *File) newEventSample() *eventSample {
 
 // checkEvents rejects the options that do not apply to an event log.
 func (f *File) checkEvents(c Config) error {
+	if !c.trainsBaskets() {
+		return usererr.Usage("an event log can be replayed only with its default recommender",
+			"omit --model, and remove recommend and architecture from the job")
+	}
 	if c.Feedback {
 		return usererr.Usage("--feedback cannot be used with an event log, whose events are posted "+
 			"as they happen", "omit --feedback")

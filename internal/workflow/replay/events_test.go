@@ -111,10 +111,15 @@ func TestEventSampleIsBounded(t *testing.T) {
 	}
 }
 
-func TestEventsTakeNoFeedback(t *testing.T) {
+func TestEventsTakeNoFeedbackAndNoOtherModel(t *testing.T) {
 	f, c := eventFile(t)
 	c.Feedback = true
 	if _, err := Run(t.Context(), f, c); !strings.Contains(fmt.Sprint(err), "event log") {
+		t.Errorf("got %v", err)
+	}
+	_, other := readJob(t, basketsSchema(), "recommend: neural")
+	_, err := Run(t.Context(), f, Config{Job: other})
+	if !strings.Contains(fmt.Sprint(err), "default recommender") {
 		t.Errorf("got %v", err)
 	}
 }
