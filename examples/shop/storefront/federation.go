@@ -29,7 +29,7 @@ func startFederation(
 			"choir.example/cmd/choir")
 		build.Env = append(os.Environ(), "GOTMPDIR="+dir) // an interrupted build leaves nothing
 		if out, err := build.CombinedOutput(); err != nil {
-			return n, nil, fmt.Errorf("build choir (run in a clone, or pass -choir): %w\n%s", err, out)
+			return n, nil, fmt.Errorf("build choir (use a clone or -choir): %w\n%s", err, out)
 		}
 	}
 	if err := writeFederation(dir, seed); err != nil {

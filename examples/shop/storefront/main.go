@@ -17,7 +17,7 @@ import (
 
 func main() {
 	address := flag.String("listen", "127.0.0.1:8000", "the shop's `address`")
-	choir := flag.String("choir", "", "the choir `program`; by default, it is built from this clone")
+	choir := flag.String("choir", "", "the choir `program`; default: built from this clone")
 	seed := flag.Uint64("seed", 1, "random seed for the synthetic visits")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM,

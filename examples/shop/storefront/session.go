@@ -65,7 +65,8 @@ func (s *session) record(action string, p *product, query string) {
 	}
 	start := time.Now()
 	err := s.node.store(e)
-	s.Events = slices.Insert(s.Events[:min(len(s.Events), 7)], 0, timed(action, subject, start, err))
+	older := s.Events[:min(len(s.Events), 7)]
+	s.Events = slices.Insert(older, 0, timed(action, subject, start, err))
 }
 
 // recommend asks the node for products. It returns none if the node fails.

@@ -64,8 +64,8 @@ func showSearch(s *session, w http.ResponseWriter, r *http.Request) {
 	page := object{"Title": "Search", "Query": query, "Products": matches}
 	if len(matches) == 0 {
 		page["Picks"] = s.recommend("search words", query, object{"k": 2 * shelf})
-	} else if ranked := s.recommend("re-rank", query, object{"rerank": ids(matches)}); ranked != nil {
-		page["Products"] = ranked
+	} else if best := s.recommend("re-rank", query, object{"rerank": ids(matches)}); best != nil {
+		page["Products"] = best
 	}
 	render(s, w, "search", page)
 }
