@@ -166,7 +166,7 @@ func TestStorefrontInChromium(t *testing.T) {
 	}
 }
 
-// storefrontPicture takes a screenshot of a product page in the middle of a visit.
+// storefrontPicture takes a screenshot of a product page in the middle of a visit. // needs a Chinese font, and looks best with Inter and Charis SIL.
 func storefrontPicture(t *testing.T) []byte {
 	s := openStorefront(t)
 	s.search("咖啡", 0)
