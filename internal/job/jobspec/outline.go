@@ -27,6 +27,10 @@ func Outline(spec *choirv1.JobSpec) error {
 			label.Columns = append(label.Columns,
 				schemas.Column{Name: c.Name, Kind: c.Kind, Encoder: c.Encoder, Digest: c.Digest, Dim: c.Dim})
 		}
+		if (c.Session || c.Event || c.Search) && !IsQuery(spec) { // TaskKind reads these roles
+			label.Columns = append(label.Columns, schemas.Column{Name: c.Name, Kind: c.Kind,
+				Session: c.Session, Event: c.Event, Search: c.Search})
+		}
 	}
 	id := blob.ID(spec.Schema)
 	spec.Schema, spec.SchemaBlob = label.Encode(), id[:]
