@@ -14,7 +14,7 @@ const MaxSchema = 3 << 20
 // Outline shortens a job specification in place, so that a large schema is not copied into the
 // replicated log and into every task. The result, called an outline, refers to the full schema by
 // its blob ID. It keeps only the parts of the schema that the coordinators' state machine needs:
-// the kind of the label, and the pretrained encoders.
+// the kind of the label, the pretrained encoders, and the roles of an event log.
 func Outline(spec *choirv1.JobSpec) error {
 	s, err := schemas.ParseSchema(spec.Schema)
 	if err != nil {
