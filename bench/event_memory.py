@@ -105,7 +105,7 @@ def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
     yield report(f, "serve, and import 1 %")
     f.run("node", "compare", *n1)
     yield report(f, "compare with a local model")
-    f.run("job", "continue", "shop")
+    f.run("job", "continue", "shop", "--rounds", "2")
     f.run("job", "watch", "shop")
     f.run("predict", "shop", "session=s1", *n1, until="release 2")
     serve(addresses[1], token, rows)

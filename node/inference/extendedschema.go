@@ -118,7 +118,7 @@ func (s *Server) forRelease(m *release, in inputs) inputs {
 
 // without returns the inputs for which drop returns false.
 func (in inputs) without(drop func(Tensor) bool) inputs {
-	rest := inputs{format: in.format, itemList: in.itemList}
+	rest := inputs{format: in.format, itemList: in.itemList, guests: in.guests}
 	for i, t := range in.tensors {
 		if drop(t) {
 			continue

@@ -12,6 +12,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
+	"choir.example/internal/memo"
 	"choir.example/internal/predict/predictor"
 )
 
@@ -260,6 +261,7 @@ type inputs struct {
 	// itemList names a basket recommender's history input, and is empty for other models. readRows
 	// leaves that input to readItemLists, which does not scan the catalogue.
 	itemList string
+	guests   *memo.Last[*schemas.Schema, *schemas.Schema] // caches withGuests; set with itemList
 }
 
 // index returns the position of the named input, or -1.
@@ -359,7 +361,7 @@ func readRows(
 	}
 	s = in.format.apply(s)
 	if in.itemList != "" {
-		s = withGuests(s)
+		s = in.guests.Get(s, func() *schemas.Schema { return withGuests(s) })
 	}
 	return s.ReadInputs(n, func(yield func(string, *schemas.Values) bool) {
 		for i := range columns {

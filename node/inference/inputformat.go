@@ -48,7 +48,7 @@ func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 // imported into the model's table. The format is unchanged if the node has no such table.
 func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	if m.histories != nil && m.histories.baskets != nil {
-		in.itemList = schemas.PurchaseHistory(m.model.Schema).Name
+		in.itemList, in.guests = schemas.PurchaseHistory(m.model.Schema).Name, &m.guests
 	}
 	// A prediction must not fail because its table cannot be opened. The error is reported later,
 	// when feedback needs the table.

@@ -27,6 +27,7 @@ import (
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/memo"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -104,6 +105,7 @@ type release struct {
 	// format caches the table's settings for parsing times and categories. Each request checks that
 	// the cached settings are up to date.
 	format atomic.Pointer[inputFormat]
+	guests memo.Last[*schemas.Schema, *schemas.Schema] // see inputs.guests
 }
 
 // ModelInUse describes a release that the server is serving.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
@@ -104,7 +105,11 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 	default:
 		in = seen.decoded(from)
 	}
-	text := bufio.NewReaderSize(in, BufferSize)
+	size := BufferSize
+	if len(head) < BufferSize/16 { // the whole file, such as a posted row; decoding at most triples it
+		size /= 4
+	}
+	text := bufio.NewReaderSize(in, size)
 	head, _ = text.Peek(BufferSize)
 	if seen.err != nil {
 		return nil, fmt.Errorf("%s: %w", name, seen.err)
@@ -154,6 +159,11 @@ func (d strictDecoder) Transform(dst, src []byte, atEOF bool) (written, read int
 func Peek(r io.Reader) (string, io.Reader) {
 	whole := bufio.NewReaderSize(r, BufferSize)
 	head, _ := whole.Peek(BufferSize)
+	// Short UTF-8 text, such as a posted row, needs no decoder and no further buffers.
+	if len(head) < BufferSize && utf8.Valid(head) && !bytes.ContainsAny(head, "\x00\r\ufeff") &&
+		checkIsText(head) == nil {
+		return string(head[:min(len(head), 100)]), whole
+	}
 	text, err := Parser{Config: Config{Own: true}}.OpenText(bytes.NewReader(head), "")
 	if err != nil {
 		// The caller gets the same error when it reads the file, so it need not be reported here.

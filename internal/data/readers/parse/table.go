@@ -134,7 +134,11 @@ func (p Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Ta
 func (t *Table) startRecords(r io.Reader, limit int) {
 	t.quotes = newBareQuotes(r, t.Separator, limit)
 	t.limit = newLimit(t.quotes, limit)
-	t.csv = newRecords(t.limit, t.Separator)
+	var in io.Reader = t.limit
+	if !t.whole { // a posted row needs no large buffer
+		in = bufio.NewReaderSize(in, BufferSize)
+	}
+	t.csv = newRecords(in, t.Separator)
 }
 
 func (t *Table) setHeader(header []string) {
@@ -146,7 +150,7 @@ func (t *Table) setHeader(header []string) {
 }
 
 func newRecords(r io.Reader, comma rune) *csv.Reader {
-	records := csv.NewReader(bufio.NewReaderSize(r, BufferSize))
+	records := csv.NewReader(r)
 	records.Comma, records.ReuseRecord, records.FieldsPerRecord = comma, true, -1
 	return records
 }

@@ -85,6 +85,7 @@ func (tx *Tx) AppendTo(id string) *Appender {
 		}
 	}
 	a := &Appender{tx: tx, Import: tx.EditImport(id), Now: tx.db.now().Unix()}
+	a.rows = *tx.db.takeRows()
 	if tx.schema != nil {
 		a.Report, a.groups = NewLabelReport(tx.schema), schemas.GroupKeys(tx.schema)
 		a.periods = schemas.PeriodsOf(tx.schema)

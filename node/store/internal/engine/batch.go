@@ -91,6 +91,17 @@ func (b *Batch) deleteFunc(del func(i int) bool) {
 // are defined on this separate type to keep them internal.
 type Rows struct{ Batch }
 
+// takeRows returns empty Rows, which the caller may put back into db.spareRows.
+func (db *DB) takeRows() *Rows {
+	r, ok := db.spareRows.Get().(*Rows)
+	if !ok {
+		return new(Rows)
+	}
+	r.resize(0, 0)
+	r.place, r.blob = 0, 0
+	return r
+}
+
 // Place returns the sequence number of the block that was read, or 0 before the first read.
 func (r *Rows) Place() uint64 { return r.place }
 

@@ -55,6 +55,10 @@ type DB struct {
 	// feedback rows. It is 0 if the index is up to date. The edit lock guards this field.
 	hintDrift uint64
 
+	// spareRows holds *Rows. A commit of one row reads its whole block, and that much garbage would
+	// make the collector delay predictions.
+	spareRows sync.Pool
+
 	journal journal // write-ahead log for small commits; guarded by the edit lock
 
 	// mu guards the staging field. Code that needs both mu and the edit lock must acquire the edit

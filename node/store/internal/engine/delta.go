@@ -76,11 +76,13 @@ func (tx *Tx) blockDelta(b *Block) (d blockDelta, err error) {
 	if b == nil {
 		return d, nil
 	}
-	var before, after Rows
+	before, after := tx.db.takeRows(), tx.db.takeRows()
+	defer tx.db.spareRows.Put(before)
+	defer tx.db.spareRows.Put(after)
 	if old := tx.base.state.Block(b.Place); old != nil {
-		err = tx.base.ReadBlock(old, &before)
+		err = tx.base.ReadBlock(old, before)
 	}
-	if err := errors.Join(err, tx.Read(b.Place, &after)); err != nil {
+	if err := errors.Join(err, tx.Read(b.Place, after)); err != nil {
 		return d, err
 	}
 	differ := Batch{width: after.width}

@@ -414,6 +414,10 @@ func (tx *Tx) Abort() {
 func (tx *Tx) end() {
 	tx.done = true
 	tx.base.Close()
+	for _, a := range tx.appenders {
+		tx.db.spareRows.Put(new(a.rows))
+		a.rows, a.open = Rows{}, false
+	}
 	if tx.staging {
 		tx.db.mu.Lock()
 		tx.db.staging--
