@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/query"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -119,11 +120,11 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
 }
 
-// checkEventLog rejects the protections that assume that one customer or one device is one person.
-// A guest's sessions cannot be linked.
+// checkEventLog rejects other recommenders for an event log, and the protections that must know
+// which rows are one person's. A guest's sessions cannot be linked.
 func checkEventLog(s *schemas.Schema, settings *fedavg.Settings) error {
 	const instead = "; use privacy: {updates: masked} on nodes, or draft a purchase log with " +
-		"--session none --event none --search none"
+		"--baskets --session none --event none --search none"
 	switch {
 	case !schemas.IsEventLog(s):
 	case settings.Privacy.Protects():
@@ -132,6 +133,9 @@ func checkEventLog(s *schemas.Schema, settings *fedavg.Settings) error {
 	case settings.Population != "":
 		return setting.Errorf("population", " is %.40s, which does not support an event log"+instead,
 			settings.Population)
+	case settings.Recommend != "" && settings.Recommend != model.RecommendEvents:
+		return setting.Errorf("recommend", " is %.40s, but the schema is an event log; remove it",
+			settings.Recommend)
 	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
-	"choir.example/model"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -91,7 +90,8 @@ func (c Config) readLog() (_ shopLog, immature int, _ error) {
 // tryBaskets trains and tests the recommender, on a single node if r.OneShop is true.
 func (r *Result) tryBaskets(ctx context.Context, c Config, log shopLog) (*Result, error) {
 	t := &basketTrial{shopLog: log, oneShop: r.OneShop, trial: trial{Config: c,
-		name: model.RecommendBaskets, job: job.Defaults().Complete(job.Basis{Schema: c.Schema})}}
+		job: job.Defaults().Complete(job.Basis{Schema: c.Schema})}}
+	t.name = t.job.Recommend
 	if err := t.split(r, maxTestBaskets); err != nil {
 		return nil, err
 	}

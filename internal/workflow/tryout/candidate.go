@@ -75,7 +75,7 @@ recommend: baskets
 
 // eventsYAML is basketsYAML for an event log.
 const eventsYAML = `# Predicts a visitor's next view and purchase from the session's events.
-recommend: baskets
+recommend: events
 `
 
 // JobFile returns the YAML of a job that trains the model on real nodes once a day. Its arguments
@@ -83,7 +83,7 @@ recommend: baskets
 func (m *Model) JobFile(name, schema string) []byte {
 	rule := `# A new model is served if it is better on the newest rows. If its run recomputed the statistics or
 # included older rows again, the model is served even if it is up to one standard error worse.`
-	if m.Name == model.RecommendBaskets {
+	if m.Name == model.RecommendBaskets || m.Name == model.RecommendEvents {
 		rule = "# A new model is served unless it is significantly worse on the " +
 			scorecard.LogOf(m.data.Schema).Newest() + "."
 	}

@@ -19,7 +19,7 @@ const EventsKind = "event-counts"
 var eventsPart = capability.Part{Role: capability.Family, Key: "recommend",
 	Name: "recommend: events", Offers: basketsPart.Offers, Protocol: protocol.EventLogs.Version(),
 	Rounds: basket.Rounds, Sparse: true, Baskets: true,
-	Instead: "draft the schema with --session none --event none --search none"}
+	Instead: "draft a purchase log with --baskets --session none --event none --search none"}
 
 // eventCounts is the counts model for event logs; see package basket. Its predictor reads only the
 // table of the items that directly follow each other. The whole mixture needs a node's log.

@@ -131,9 +131,17 @@ func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
 		e.GuestsBefore = time.Unix(e.Node-e.GuestSeconds, 0).UTC()
 	}
 	for _, was := range last {
-		if was.source == e.source && was.revision == e.source.State().Revision && was.Hidden == 0 &&
+		st := e.source.State()
+		// If rows expire only by their arrival, new ones cannot be older than the last scan's oldest.
+		// A busy event log is then not scanned every hour, which would delay its posts.
+		byArrival := e.keep == 0 && e.GuestSeconds > 0 && was.Before.IsZero() &&
+			was.GuestSeconds == e.GuestSeconds
+		if was.source == e.source && (was.revision == st.Revision || byArrival) && was.Hidden == 0 &&
 			was.oldest >= hide {
 			e.Rows, e.revision, e.oldest = was.Rows, was.revision, was.oldest
+			if byArrival {
+				e.Rows = int(st.Len())
+			}
 			return nil
 		}
 	}

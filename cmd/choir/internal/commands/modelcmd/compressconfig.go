@@ -47,7 +47,8 @@ func (f *StudentFlags) readModelTeacher(
 	cfg.Name = path
 	cfg.Model, cfg.Validation, err = source.Load(ctx, t, path)
 	if err == nil && predictor.IsBaskets(cfg.Model) {
-		err = usererr.WithHint(fmt.Errorf("%s is a basket recommender, which cannot be compressed", path),
+		err = usererr.WithHint(fmt.Errorf("%s is a basket or event recommender, which cannot be "+
+			"compressed", path),
 			"use the float32 model; a schema with fewer items gives a smaller one")
 	}
 	if err != nil || f.Public == "" {
