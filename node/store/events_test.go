@@ -238,7 +238,7 @@ func TestFileAddsOnlyNewEvents(t *testing.T) {
 		"1772300001000,other,,view,c,\n1772300000000,other,,view,c,\n1772300002123,s,u,,,vase\n" +
 		"1772300002123,s,u,,,lamp\n1772300002123,s,u,view,b,\n"
 	if done := e.file(eventHeader + next); !strings.HasSuffix(done.String(),
-		"6 rows added, 2 already stored") {
+		"6 rows added, 2 already stored (2 updated)") {
 		t.Errorf("got %q", done)
 	}
 	if done := e.file(eventHeader + next); done.Added != 0 || done.Unchanged != 8 {
@@ -263,7 +263,9 @@ func TestKeyedEventsAreNotReplaced(t *testing.T) {
 		t.Error("a search needs no key")
 	}
 	e.file("id," + eventHeader + "1,5,s,,view,a,\n3,5,s,,view,c,\n2,5,s,,view,b,\n,5,s,,view,,\n")
-	e.expect("?cb")
+	e.expect("a?cb") // the search lacked an item
+	e.file("id," + eventHeader + "1,6,s,,view,b,\n3,6,s,,view,,lamp\n")
+	e.expect("a?c?b")
 }
 
 func TestFileFillsInANewOwnerColumnOfEvents(t *testing.T) {

@@ -47,10 +47,34 @@ func describeEvents(tx *table.Tx, absent []string) func(schemas.Row) (line, bool
 // pairEvents pairs the events of the current set, which have the same time and item.
 func (p *linePairs) pairEvents() {
 	p.pairBy(func(l line) uint64 { return l[lineValues] }, 0, 0)
+	p.pairBy(func(l line) uint64 { return l[lineInputs] ^ l[lineLabel]>>8 }, 0, 0) // both hashes
 	p.pairBy(func(l line) uint64 { return l[lineInputs] ^ visitorOf(l) }, 0, 0)
 	byCustomer := func(l line) uint64 { return l[lineInputs] ^ customerOf(l) }
 	p.pairBy(byCustomer, lineSessionless, 0)
 	p.pairBy(byCustomer, 0, lineSessionless)
+}
+
+// completeEvent turns `row`, an incoming copy of stored event i, into the event to store. That is
+// the stored event, with its missing values taken from the copy. It reports whether to store it,
+// which is the case if the event gains a value or a new retention period, and no erasure covers it.
+func (u *upsert) completeEvent(
+	row schemas.Row, rows *engine.Rows, i int, erased table.Predicate,
+) bool {
+	stored, m, shape := rows.Row(i), &rows.Meta[i], u.tx.Shape()
+	for _, at := range shape.Columns {
+		from, to := at[0], at[0]+at[1]
+		if !slices.EqualFunc(stored[from:to], shape.Blank[from:to], sameValue) {
+			copy(row[from:to], stored[from:to])
+		}
+	}
+	// The gate has judged only the copy, which may have a later time if the table has a key.
+	if m.Hidden&table.HiddenErased != 0 || erased(stored, m) || erased(row, m) {
+		return false
+	}
+	if m.Hidden&table.HiddenExpired != 0 {
+		return u.revives(rows, i)
+	}
+	return u.hasher.hash(row) != u.hasher.hash(stored)
 }
 
 // filePeriod finds the stored blocks that have no event in a file's range of times. It does so

@@ -31,13 +31,15 @@ var ErrRepeatedKey = errors.New("two rows have the same key")
 // A changed row is replaced in place. It stays in the same import and split, and keeps the day on
 // which it was first seen. Its arrival time is reset, because the row may now have a timestamp that
 // is later than its old arrival time. Such a timestamp would be treated as being in the future, and
-// the row would expire early.
+// the row would expire early. An event is never replaced; see completeEvent.
 type upsert struct {
 	tx     *table.Tx
 	name   string        // file name, for error messages
 	keys   *schemas.Keys // nil if mergeLines pairs the rows; all keys are then zero
 	hasher *rowHasher
 	times  forget.Times
+	// `visitors` tells which events are guests'.
+	visitors forget.Visitors
 	// `histories` locates the history columns, which hold sequences of ids copied from earlier
 	// rows. These columns are cleared before a row is stored. Otherwise they would keep copies of
 	// values from rows that are later replaced.
@@ -91,6 +93,7 @@ func newUpsert(tx *table.Tx, src *Source, report *engine.LabelReport) *upsert {
 		timeChanges: newTimeChanges(tx.Schema(), tx.Shape()),
 		absent:      absentSets{shape: tx.Shape(), schema: tx.Schema()},
 		returning:   tx.NewSorter(),
+		visitors:    forget.VisitorsOf(tx.Schema()),
 		hasher:      newRowHasher(tx.Schema(), func(*schemas.Column) bool { return true })}
 }
 
@@ -276,7 +279,7 @@ func (u *upsert) compareRow(rows *engine.Rows, i, n int, hash, lacks uint64) (co
 	}
 	equal := u.hasher.hash(stored)[0] == hash
 	switch {
-	case u.onlyAdds, keepsLabel && equal, u.isFinalEvent(rows):
+	case u.onlyAdds, keepsLabel && equal:
 		u.counts.unchanged++
 	case equal && !u.revives(rows, i):
 		u.counts.unchanged++
@@ -289,22 +292,16 @@ func (u *upsert) compareRow(rows *engine.Rows, i, n int, hash, lacks uint64) (co
 	return confirmed
 }
 
-// isFinalEvent reports whether a block holds events, which are never replaced. The exception is a
-// block from before the table gained a column, such as the owner, which a file may then fill in.
-func (u *upsert) isFinalEvent(rows *engine.Rows) bool {
-	return schemas.IsEventLog(u.tx.Schema()) && u.tx.Block(rows.Place()).ShapeID == u.tx.Shape().ID
-}
-
 // revives reports whether importing an expired row again makes it usable. This is true for a row
-// without a timestamp, because the age of such a row is measured from its arrival. The import
-// restarts the row's retention period.
+// without a timestamp and for a guest's event, because the age of such a row is measured from its
+// arrival. The import restarts the row's retention period.
 func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	m := &rows.Meta[i]
 	if m.Hidden&table.HiddenExpired == 0 {
 		return false
 	}
 	_, dated := u.times.Of(rows.Row(i), m.Arrived)
-	return !dated
+	return !dated || u.visitors.Guest(rows.Row(i))
 }
 
 // replacement pairs an incoming row with the stored row that it will overwrite. The incoming row
@@ -336,11 +333,18 @@ func (u *upsert) replace(newKeys bool) error {
 	}
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.place, b.place) })
 	var rows engine.Rows
+	events, erased := !newKeys && schemas.IsEventLog(u.tx.Schema()), u.tx.Erased()
 	for len(all) > 0 {
-		place := all[0].place
+		place, changed := all[0].place, false
 		err := u.tx.Read(place, &rows)
 		for ; err == nil && len(all) > 0 && all[0].place == place; all = all[1:] {
 			r := &all[0]
+			if events && !u.completeEvent(r.row, &rows, r.i, erased) {
+				u.counts.replaced--
+				u.counts.unchanged++
+				continue
+			}
+			changed = true
 			u.absent.fill(r.absent, r.row, rows.Row(r.i))
 			if r.keepsLabel {
 				r.row[label] = rows.Row(r.i)[label]
@@ -359,6 +363,10 @@ func (u *upsert) replace(newKeys bool) error {
 				key, _ := table.RowKey(u.keys, r.row)
 				err = u.index.Note(key, place, m.FirstSeen)
 				u.report.Repeat(r.row, m, now)
+			case events:
+				if u.revives(&rows, r.i) {
+					m.Arrived, m.Hidden = now, m.Hidden&^table.HiddenExpired
+				}
 			case r.keepsLabel:
 				m.Waiting = m.Waiting || !u.report.Mature(r.row, m.Arrived)
 			default:
@@ -367,7 +375,7 @@ func (u *upsert) replace(newKeys bool) error {
 			}
 			copy(rows.Row(r.i), r.row)
 		}
-		if err == nil {
+		if err == nil && changed {
 			err = u.tx.Rewrite(&rows)
 		}
 		if err != nil {

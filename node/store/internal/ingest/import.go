@@ -59,7 +59,8 @@ type Imported struct {
 	// Grown reports the categories, ids and ranges that the rows added to the schema. Only a schema
 	// that sets Grow is extended in this way.
 	Grown growth.Grown `json:"grown,omitempty"`
-	// EventLog is true if the rows are events. Unchanged then counts those that were already stored.
+	// EventLog is true if the rows are events. Of those that were already stored, Replaced counts
+	// the ones that gained a value or a new retention period, and Unchanged the others.
 	EventLog bool `json:"event_log,omitempty"`
 }
 
@@ -77,8 +78,11 @@ func (i Imported) String() string {
 	if i.EventLog {
 		outcome, owner = "an item or a search term", "a session or a customer"
 	}
-	if i.EventLog && i.Replaced == 0 && i.Unchanged > 0 {
-		text += fmt.Sprintf(", %d already stored", i.Unchanged)
+	if i.EventLog && i.Replaced+i.Unchanged > 0 {
+		text += fmt.Sprintf(", %d already stored", i.Replaced+i.Unchanged)
+		if i.Replaced > 0 {
+			text += fmt.Sprintf(" (%d updated)", i.Replaced)
+		}
 	} else if i.Replaced+i.Unchanged > 0 {
 		text += fmt.Sprintf(", %d replaced, %d unchanged", i.Replaced, i.Unchanged)
 	}

@@ -34,6 +34,9 @@ func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 	return func(row schemas.Row, m *engine.Meta) bool { return matcher.Erased(row, m.Arrived) }
 }
 
+// Erased is ErasedBy for the tombstones that the node had when the transaction started.
+func (tx *Tx) Erased() Predicate { return ErasedBy(tx.Schema(), *tx.tombstones) }
+
 // enforceTombstones runs under the edit lock before a transaction commits. An import writes its
 // rows without holding that lock, so a customer may have been erased since the import started. If
 // any of the new rows belong to that customer, the commit fails.

@@ -1,0 +1,179 @@
+package store
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/data/schemas"
+)
+
+// These tests import events that the table already has.
+
+func TestImportRenewsHiddenGuestEvents(t *testing.T) {
+	const export = "s/@-900=1 s/@-899=2 u/@-899=3 t/5@-899=4"
+	f := keepingGuests(t, 0, export)
+	f.run(91)
+	f.wantItems("a", "4")
+	if done := f.visit("a", export); done.Added != 0 || done.Replaced != 3 {
+		t.Errorf("got %q", done)
+	}
+	f.wantItems("a", "1 2 3 4")
+	f.run(89)
+	f.wantItems("a", "1 2 3 4")
+	f.run(2)
+	f.wantItems("a", "4")
+}
+
+func TestFilledCustomerCanBeErased(t *testing.T) {
+	for _, hadColumn := range []bool{true, false} {
+		f := newForgetful(t)
+		f.eventLog("a", hadColumn)
+		f.visit("a", "s/@-3=1 t/@-2=2 u/@-1=3")
+		f.eventLog("a", true)
+		before := f.named("a").Revision()
+		if done := f.visit("a", "s/77@-3=1 u/@-1=3"); done.String() !=
+			"0 rows added, 2 already stored (1 updated)" || f.named("a").Revision() == before {
+			t.Errorf("got %q at revision %d", done, before)
+		}
+		f.visit("a", "t/5@-2=2") // in the same block
+		done := f.visit("a", "s/@-3=1 t/6@-2=2")
+		if done.Replaced+done.Added != 0 || done.Unchanged != 2 {
+			t.Errorf("a blank and another customer: %q", done)
+		}
+		f.erase("77")
+		f.wantItems("a", "2 3")
+		f.erase("5")
+		f.wantItems("a", "3")
+	}
+}
+
+func TestFileKeepsEventsFromBeforeANewColumn(t *testing.T) {
+	f := keepingGuests(t, 0, "s/77@-3=1 t/5@-2=2 u/@-1=3")
+	s := visitsSchema(true)
+	s.Columns = append(s.Columns, schemas.Column{Name: "price", Kind: schemas.Numeric, Max: 9})
+	_, err := f.SetSchema("a", s)
+	f.ok(err)
+	at := func(days time.Duration) int64 { return f.start.Add(days * oneDay).Unix() }
+	done := f.importText(f.named("a"),
+		fmt.Sprintf("session,who,at,item,term,price\ns,,%d,1,,3\nt,6,%d,2,,\n", at(-3), at(-2)))
+	if done.Added != 0 || done.Replaced != 1 {
+		t.Errorf("got %q", done)
+	}
+	f.erase("77")
+	f.erase("5")
+	f.wantItems("a", "3")
+}
+
+func TestFillingAGuestsEventKeepsItsPeriod(t *testing.T) {
+	f := keepingGuests(t, 0, "t/5@0=2")
+	s := visitsSchema(true)
+	s.Columns = append(s.Columns, schemas.Column{Name: "price", Kind: schemas.Numeric, Max: 9})
+	_, err := f.SetSchema("a", s)
+	f.ok(err)
+	for i, price := range []string{"", "3"} {
+		done := f.importText(f.named("a"), "session,who,at,item,term,price\ns,,1,1,,"+price+"\n")
+		if done.Replaced != i {
+			t.Errorf("got %q", done)
+		}
+		f.run(46)
+	}
+	f.wantItems("a", "2")
+}
+
+func TestFilledCustomerObeysTombstonesAndSuspensions(t *testing.T) {
+	f := newForgetful(t)
+	f.eventLog("a", true)
+	f.visit("a", "s/@-3=1 t/@-2=2 u/6@-1=3")
+	f.erase("77")
+	f.ok(f.Suspend(t.Context(), []string{"5"}))
+	if done := f.visit("a", "s/77@-3=1 t/5@-2=2"); done.Blocked != 1 || f.owner("77").Count() > 0 {
+		t.Errorf("got %q", done)
+	}
+	f.wantItems("a", "1 3")
+}
+
+// keyedVisits returns a function that posts to an event log with a key. Guests' events expire.
+func keyedVisits(t *testing.T) (*forgetful, func(body string) Appended) {
+	f, s := newForgetful(t), visitsSchema(true)
+	s.Columns = append(s.Columns, schemas.Column{Name: "id", Key: true})
+	s.Complete()
+	_, err := f.SetSchema("a", s)
+	f.ok(err)
+	f.keep.Guests = 90 * oneDay
+	f.keeping(0)
+	return f, func(body string) Appended {
+		t.Helper()
+		done, err := f.named("a").Append(t.Context(), strings.NewReader(body),
+			Source{Name: "http", Part: Train, Unrelated: true}, "")
+		f.ok(err)
+		return done
+	}
+}
+
+func TestKeyedEventGainsACustomer(t *testing.T) {
+	f, post := keyedVisits(t)
+	for id := 1; id <= 3; id++ {
+		post(fmt.Sprintf(`{"id":%d,"session":"s%[1]d","item":%[1]d}`, id))
+	}
+	f.erase("6")
+	f.run(2)
+	f.importText(f.named("a"), "id,session,who,at,item,term\n1,s1,77,1,9,\n")
+	// The served index needs both versions of the row.
+	done := post(`{"id":2,"session":"s2","who":5,"item":9}`)
+	if len(done.Before) != 1 || len(done.After) != 1 || done.After[0][0] != 2 ||
+		done.To == done.From {
+		t.Errorf("%+v", done)
+	}
+	// This copy gets a time after the erasure, but the stored event is older.
+	done = post(`{"id":3,"session":"s3","who":6,"item":3}`)
+	if done.Unchanged != 1 || done.To != done.From || f.owner("6").Count() > 0 {
+		t.Errorf("an erased customer: %+v", done)
+	}
+	f.wantItems("a", "1 2 3")
+	f.erase("77")
+	f.erase("5")
+	f.wantItems("a", "3")
+}
+
+func TestErasedEventIsNotRenewed(t *testing.T) {
+	f, post := keyedVisits(t)
+	post(`{"id":1,"session":"s","item":1}` + "\n" + `{"id":2,"session":"t","item":2}`)
+	f.run(91)
+	f.wantItems("a", "")
+	f.hideErased("session:s")
+	post(`{"id":1,"session":"s","who":5,"item":1}` + "\n" + `{"id":2,"session":"t","item":2}`)
+	f.wantItems("a", "2")
+}
+
+func TestPostsShareATimeWhileTheTableIsAhead(t *testing.T) {
+	f, post := keyedVisits(t)
+	ahead := f.now.Add(8 * time.Hour).Unix()
+	post(fmt.Sprintf(`{"id":0,"session":"s","item":1,"at":%d}`, ahead))
+	for id, want := range []int64{ahead, ahead, ahead + 3600} {
+		f.now = f.now.Add(3 * time.Hour)
+		done := post(fmt.Sprintf(`{"id":%d,"session":"t","item":2}`, id+1))
+		if got := int64(done.After[0][1]); got != want {
+			t.Errorf("post %d has the time %d, want %d", id, got, want)
+		}
+	}
+}
+
+// hideErased starts an erasure, but does not destroy the rows yet.
+func (f *forgetful) hideErased(id string) {
+	f.t.Helper()
+	f.ok(f.node().OrderErasure(f.owner(id)))
+	f.ok(f.named("a").table.HideErasedAndSuspended(f.t.Context()))
+}
+
+func TestZoneKeepsLocalTimesBehindTheClock(t *testing.T) {
+	schema := eventSchema()
+	schema.Columns[0].Zone = "+08:00"
+	e := newEventTable(t, schema)
+	e.file(eventHeader + "2026-03-02 19:00:00,s,,view,a,\n")
+	e.post(`{"session":"s","item":"b"}`)
+	if _, times := e.read(); int64(times[1]) != eventNow.Unix() {
+		t.Errorf("got %f, want a post at %d", times, eventNow.Unix())
+	}
+}
