@@ -119,7 +119,8 @@ func modelDisclosures(m *choirv1.ModelCondition) (lines []string) {
 		}
 		if log := livequality.LogOf(m); log != nil {
 			of = "the served recommendations"
-			if rows = format.Count(m.Rows[i], log.Unit); m.Events {
+			rows = format.Count(m.Rows[i], log.Unit)
+			if m.Events {
 				rows += " of " + format.Count(m.Weights[i], log.Person)
 			}
 			rows = fmt.Sprintf("%s (popularity %s, %s %s)", rows,

@@ -2,6 +2,7 @@ package basket
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"choir.example/internal/data/schemas"
@@ -38,7 +39,7 @@ func (b *EventBacktest) Add(s *schemas.Schema, row schemas.Row) {
 	l, x := b.r.Log, b.r.Log.events
 	l.Add(s, row, Test)
 	if n := len(l.readEvents(s, row, Test)); n > 0 {
-		id := x.visitFor(x.places.Visitor(row))
+		id := x.visitFor(row, math.Inf(-1))
 		for i := range n {
 			b.rows[position{id, int32(len(x.visits[id].events) - 1 - i)}] = b.next
 		}
@@ -71,7 +72,8 @@ func (e LaterEvent) Score(all, onlyNew []string) Outcome {
 		return 0
 	}
 	o := e.Own
-	if o.Served = gain(all); o.HasNew {
+	o.Served = gain(all)
+	if o.HasNew {
 		o.ServedNew = gain(onlyNew)
 	}
 	return o

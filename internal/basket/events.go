@@ -29,6 +29,7 @@ func (e event) isSearch() bool { return e.item < 0 }
 // another visit. A customer's events without a session form one visit.
 type visit struct {
 	events   []event
+	key      float64 // the session, or the customer if there is none
 	visitor  float64 // the customer if signedIn is true, and otherwise the session
 	signedIn bool
 	unsorted bool
@@ -86,9 +87,7 @@ func (l *Log) readEvents(s *schemas.Schema, row schemas.Row, use Use) (events []
 	if math.IsNaN(e.time) || !x.places.HasVisitor(row) {
 		return nil
 	}
-	if t := schemas.StoredTime(e.time); t.Unix() >= firstDate {
-		e.time = float64(t.UnixMicro()) / 1e6
-	}
+	e.time = exactSeconds(e.time)
 	if words := x.places.Words(row); len(words) > 0 {
 		e.item = -x.terms.add(words)
 		events = append(events, e)
@@ -102,6 +101,19 @@ func (l *Log) readEvents(s *schemas.Schema, row schemas.Row, use Use) (events []
 		events = append(events, e)
 	}
 	return events
+}
+
+// exactSeconds converts a stored time to Unix seconds with their fraction. It keeps a counter.
+func exactSeconds(stored float64) float64 {
+	t, unit := schemas.TimeOf(stored)
+	switch {
+	case t.Unix() < firstDate:
+		return stored
+	case unit.SinceEpoch():
+		_, seconds := schemas.TimeOf(firstDate)
+		return schemas.InUnit(stored, seconds)
+	}
+	return float64(t.Unix())
 }
 
 func (x *eventLog) kindNamed(name string) uint8 {
@@ -121,7 +133,7 @@ func (l *Log) addEvents(s *schemas.Schema, row schemas.Row, use Use) {
 	if events == nil {
 		return
 	}
-	id := x.visitFor(x.places.Visitor(row))
+	id := x.visitFor(row, events[0].time)
 	v := &x.visits[id]
 	for _, e := range events {
 		if n := len(v.events); n > 0 && e.time < v.events[n-1].time && !v.unsorted {
@@ -146,7 +158,7 @@ func (l *Log) removeEvents(s *schemas.Schema, row schemas.Row) {
 	if events == nil {
 		return
 	}
-	v, found := &x.visits[x.visitFor(x.places.Visitor(row))], false
+	v, found := &x.visits[x.visitFor(row, math.Inf(-1))], false
 	for _, e := range events {
 		same := func(o event) bool { return o.time == e.time && o.item == e.item && o.kind == e.kind }
 		if at := slices.IndexFunc(v.events, same); at >= 0 {
@@ -166,22 +178,48 @@ func (x *eventLog) keysOf(e event) (*timeline.Index[mention], []float64) {
 	return x.byItem, []float64{float64(e.item)}
 }
 
-// visitFor returns the visit that a row belongs to, and creates it if necessary.
-func (x *eventLog) visitFor(session, customer float64) int32 {
+// visitFor returns the visit that a row belongs to, and creates it if necessary. If a session has
+// several customers, a row that is later than its current visit makes that row's visit current.
+func (x *eventLog) visitFor(row schemas.Row, time float64) int32 {
+	session, customer := x.places.Visitor(row)
 	byKey, key, named := x.sessions, session, !math.IsNaN(customer)
 	if math.IsNaN(session) {
 		byKey, key = x.loose, customer
 	}
 	id, known := byKey[key]
-	if !known || named && x.visits[id].signedIn && x.visits[id].visitor != customer {
-		id = int32(len(x.visits))
-		byKey[key], x.visits = id, append(x.visits, visit{visitor: key})
+	if !known || x.visits[id].isOfAnother(customer) {
+		later := !known || len(x.visits[id].events) == 0 ||
+			time >= x.visits[id].events[len(x.visits[id].events)-1].time
+		if known {
+			id = x.visitOf(customer, key)
+		}
+		if !known || id == noVisit {
+			id, x.visits = int32(len(x.visits)), append(x.visits, visit{key: key, visitor: key})
+		}
+		if later {
+			byKey[key] = id
+		}
 	}
 	if v := &x.visits[id]; named && !v.signedIn {
 		v.visitor, v.signedIn = customer, true
 		x.customers[customer] = append(x.customers[customer], id)
 	}
 	return id
+}
+
+// isOfAnother reports whether the visit has a different customer than the given one, if there is one.
+func (v *visit) isOfAnother(customer float64) bool {
+	return v.signedIn && !math.IsNaN(customer) && v.visitor != customer
+}
+
+// visitOf returns a customer's visit with the given key, or noVisit.
+func (x *eventLog) visitOf(customer, key float64) int32 {
+	for _, id := range x.customers[customer] {
+		if x.visits[id].key == key {
+			return id
+		}
+	}
+	return noVisit
 }
 
 // countEvent adds an event to the popularity if sign is 1, and removes it if sign is -1.

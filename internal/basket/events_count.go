@@ -63,7 +63,8 @@ func (l *Log) paths(held holdout) *paths {
 					left--
 				}
 			}
-			if slices.Reverse(p.items[from:]); len(p.items) > from {
+			slices.Reverse(p.items[from:])
+			if len(p.items) > from {
 				add(0)
 			}
 		}
@@ -145,7 +146,8 @@ func (l *Log) countEvents(m Model) []int32 {
 		}
 	}
 	for item, n := range visitors.drain {
-		if vector[item] = n; m.customers[item] > 0 {
+		vector[item] = n
+		if m.customers[item] > 0 {
 			own += float64(n)
 		}
 	}

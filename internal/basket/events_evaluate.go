@@ -31,7 +31,7 @@ func (x *eventLog) cases(has func(visitor float64, e event) bool) (cases []event
 		v, order := &x.visits[id], int32(0)
 		for at := int32(1); at < int32(len(v.events)); at++ {
 			e, previous := v.events[at], v.events[at-1]
-			if !e.purchase || !previous.purchase || previous.time != e.time {
+			if !e.purchase || !previous.purchase || secondOf(previous.time) != secondOf(e.time) {
 				order = at
 			}
 			if e.isSearch() || !has(v.visitor, e) {
@@ -89,7 +89,8 @@ func (r *Recommender) replayEvents(cases []eventCase, each func(visitor float64,
 		}
 		t := situation{visit: c.visit, time: e.time, customer: math.NaN(), purchase: c.purchase}
 		t.setPast(v, int(c.known))
-		if s.set(t, r.Local); r.Repeats || s.bought[e.item] == 0 {
+		s.set(t, r.Local)
+		if r.Repeats || s.bought[e.item] == 0 {
 			each(v.visitor, e.item)
 		}
 	}

@@ -132,7 +132,8 @@ func chooseForEvents(examples []example, except int, locals ...bool) eventChoice
 	}
 	lead := 0.0
 	for i := range examples {
-		if s := &examples[i].chosen; examples[i].fold != except {
+		s := &examples[i].chosen
+		if examples[i].fold != except {
 			lead += math.Sqrt(float64(s[sharedPopular])) - math.Sqrt(float64(s[localPopular]))
 		}
 	}

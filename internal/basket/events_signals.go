@@ -194,7 +194,8 @@ func (s *eventSignals) voteOwnPairs(item int32, near signal, visits int, weight 
 				if other < 0 || other == previous {
 					continue
 				}
-				if d, previous = d+1, other; other == item {
+				d, previous = d+1, other
+				if other == item {
 					continue
 				}
 				s.add(other, near, 1)
@@ -219,7 +220,8 @@ func (s *eventSignals) voteSearch() {
 		if at < 0 {
 			return
 		}
-		if keys = s.log.terms.keys(-s.past[at].item); at < len(s.past)-1 {
+		keys = s.log.terms.keys(-s.past[at].item)
+		if at < len(s.past)-1 {
 			term, word = earlierSearch, earlierSearch
 		}
 	}

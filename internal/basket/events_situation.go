@@ -27,11 +27,11 @@ type situation struct {
 }
 
 // situationOf returns the situation of a request. A customer's newest visit takes the place of a
-// session that has no events yet.
+// session that has no events yet, or that another customer is using.
 func (x *eventLog) situationOf(q Query) situation {
 	t := situation{visit: noVisit, time: endOfTime, customer: q.Customer, words: q.Words,
 		purchase: q.Purchase}
-	if id, known := x.sessions[q.Session]; known {
+	if id, known := x.sessions[q.Session]; known && !x.visits[id].isOfAnother(q.Customer) {
 		t.visit = id
 	} else if visits := x.newestFirst(x.customers[q.Customer], endOfTime); len(visits) > 0 {
 		t.visit = visits[0]

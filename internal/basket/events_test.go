@@ -332,13 +332,30 @@ func TestCustomerHasTheirSessionsButNoOtherCustomers(t *testing.T) {
 		action{session: 5001, second: 6e6 + 1, item: 60},
 		action{session: 5001, customer: 8, second: 6e6 + 2, item: 80},
 		action{customer: 9, second: 6e6, item: 100})
+	// A late row of the first customer does not hand the session back to them.
+	store(r, action{session: 5001, customer: 7, second: 6e6 - 1, item: 30})
 	got := []int32{byCustomer(7), byCustomer(8), first(r, bySession(5001)), byCustomer(9),
-		first(r, Query{Session: 6000, Customer: 7, K: 1})}
-	if want := []int32{61, 81, 81, 101, 61}; !slices.Equal(got, want) {
+		first(r, Query{Session: 6000, Customer: 7, K: 1}), first(r, Query{Session: 5001, Customer: 9, K: 1})}
+	if want := []int32{61, 81, 81, 101, 61, 101}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if !l.KnowsVisitor(5000, math.NaN()) || !l.KnowsVisitor(math.NaN(), 9) || l.KnowsVisitor(1e6, 1) {
 		t.Error("KnowsVisitor is wrong")
+	}
+}
+
+func TestEventsWithinASecondAreSorted(t *testing.T) {
+	s := eventSchema(t, 200)
+	l := eventsOf(s, browse(1, 1, 2000))
+	r := tuned(Fit(l), l)
+	for _, a := range []action{{second: 5e6 + .9, item: 20}, {second: 5e6 + .1, item: 90}} {
+		a.session = 5000
+		row := a.row()
+		row[0] *= 1000 // milliseconds
+		l.Add(s, row, Train)
+	}
+	if got := first(r, bySession(5000)); got != 21 {
+		t.Errorf("got %d, want the item after 20", got)
 	}
 }
 

@@ -22,7 +22,9 @@ var allowedMatches = []string{
 	// These only prevent a message from repeating words, and do not depend on the wording.
 	`doing`, `state.ErrState.Error() + ": "`,
 	// An officer's own note must not name the person who is erased.
-	`strings.ToLower(strings.TrimSpace(id))`,
+	`strings.ToLower(id)`,
+	// This removes cells, which may hold search terms, whatever the wording around them.
+	`quotedText.ReplaceAllStringFunc`,
 }
 
 // Rewording a message must not change behaviour. Branch on a code from internal/reasons, or on

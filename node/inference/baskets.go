@@ -63,7 +63,8 @@ func loadPurchases(m *model.Model, table *store.Store, limit int, local bool) (*
 // load indexes a table's newest rows, up to `limit` unless that is 0, and chooses the mixture's
 // weights. The table may be nil.
 func (p *purchases) load(table *store.Store, limit int, pause func() error) error {
-	if p.table, p.limit = table, limit; table == nil {
+	p.table, p.limit = table, limit
+	if table == nil {
 		return nil
 	}
 	sn := table.Snapshot()
@@ -101,7 +102,8 @@ func (p *purchases) load(table *store.Store, limit int, pause func() error) erro
 // hold replaces the index's snapshot.
 func (p *purchases) hold(sn *store.Snapshot) {
 	p.snapshot.Close()
-	if p.snapshot = sn; p.closed {
+	p.snapshot = sn
+	if p.closed {
 		sn.Close()
 	}
 }

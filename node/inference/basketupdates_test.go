@@ -137,7 +137,8 @@ func TestGrowthIsTunedInTheBackground(t *testing.T) {
 		h.maintenance.running.Store(true)
 		index := h.purchases
 		s.send(manySales("m", 1100))
-		if s.wantKnown("m7", true); h.purchases != index {
+		s.wantKnown("m7", true)
+		if h.purchases != index {
 			t.Error("a request loaded the table")
 		}
 		defer s.Start()()
@@ -154,7 +155,8 @@ func TestAReplacedReleaseFreesItsSnapshot(t *testing.T) {
 	s.Swap(s.model, 2, [32]byte{})
 	s.send("a,ann,2026-03-11 10:00,i8,1\n")
 	index := old.purchases
-	if s.must(old.refresh()); old.purchases != index || !index.closed {
+	s.must(old.refresh())
+	if old.purchases != index || !index.closed {
 		t.Errorf("reloaded: %t; closed: %t", old.purchases != index, index.closed)
 	}
 }
@@ -174,7 +176,8 @@ func TestNewDaysAgeThePopularity(t *testing.T) {
 	s.must(err)
 	got.Tune()
 	stepwise := s.ranking("history=", "")
-	if s.histories().use(want); stepwise != s.ranking("history=", "") {
+	s.histories().use(want)
+	if stepwise != s.ranking("history=", "") {
 		t.Errorf("got\n%s\nwant\n%s", stepwise, s.ranking("history=", ""))
 	}
 }

@@ -139,7 +139,8 @@ func (h *histories) fresh() bool {
 		revision = p.snapshot.Revision()
 	}
 	behind := table.Revision() - revision
-	return behind == 0 || behind == 1 && h.lock.writing.Load()
+	// A write in progress explains one revision, unless that one removed rows.
+	return behind == 0 || behind == 1 && h.lock.writing.Load() && (p == nil || p.snapshot.Err() == nil)
 }
 
 func (h *histories) loaded() bool { return h.holdings != nil || h.purchases != nil }

@@ -79,7 +79,8 @@ func (s *Scores) summariseBaskets(log *scorecard.Log) []task.Figure {
 	means := func(outcomes []basket.Outcome) Metrics {
 		return selectMetrics(scorecard.CombineBaskets(outcomes), figures)
 	}
-	if own := log.Own.Of(s.servedBaskets); log == scorecard.EventLog {
+	own := log.Own.Of(s.servedBaskets)
+	if log == scorecard.EventLog {
 		c := &EventCounts{e.Examples, count(basket.SumNew), count(basket.SumRepeat),
 			count(basket.SumPurchase)}
 		empty := map[string]bool{"new_ndcg@10": c.New == 0, "repeat_ndcg@10": c.Repeated == 0,

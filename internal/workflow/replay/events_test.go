@@ -28,7 +28,8 @@ func eventFile(t *testing.T) (*File, Config) {
 			text += fmt.Sprintf("2026-03-0%d 10:%02d:%02d,s%d,%s,%s,%v,%s\n", 1+s/40, s%40, second, s,
 				user, kind, item, term)
 		}
-		if term := fmt.Sprint("secret", first); s%2 == 0 {
+		term := fmt.Sprint("secret", first)
+		if s%2 == 0 {
 			add(0, "search", "", term)
 			add(1, "view", first, "")
 		} else {

@@ -32,7 +32,8 @@ func eventLog(header, cells string) string {
 		var row []string
 		for cell := range strings.FieldsSeq(cells) {
 			value, ok := known[cell]
-			if values := strings.Split(cell, "|"); !ok {
+			values := strings.Split(cell, "|")
+			if !ok {
 				value = values[i%len(values)]
 			}
 			row = append(row, fmt.Sprint(value))

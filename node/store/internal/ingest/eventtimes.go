@@ -71,10 +71,13 @@ func (b *batchWriter) stampEvents(im *Importer) {
 	for i, row := range b.rows {
 		if math.IsNaN(row[c.at]) {
 			row[c.at], b.timings[i] = c.next(), forget.Exact
-		} else if c.convert(row); !engine.IsPlausibleEvent(row[c.at], c.now.Unix()) {
+			c.observe(row[c.at])
 			continue
 		}
-		c.observe(row[c.at])
+		c.convert(row)
+		if engine.IsPlausibleEvent(row[c.at], c.now.Unix()) {
+			c.observe(row[c.at])
+		}
 	}
 }
 

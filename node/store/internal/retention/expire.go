@@ -253,7 +253,8 @@ func (e *tableSweep) release(cutoff int64) int64 {
 	if upTo != forget.Never && !e.how.Destroy {
 		return forget.Never
 	}
-	if e.hold = next; next != (forget.Hold{}) {
+	e.hold = next
+	if next != (forget.Hold{}) {
 		e.hold.Guests = e.GuestSeconds
 	}
 	return upTo
