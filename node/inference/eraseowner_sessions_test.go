@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -60,6 +61,28 @@ func TestErasureReachesThePredictionsOfSessions(t *testing.T) {
 			t.Errorf("session %s has %d predictions, want %d", session, n, want)
 		}
 		s.wantForgotten(session, want == 0)
+	}
+}
+
+func TestErasureKeepsOtherVisitorsPredictions(t *testing.T) {
+	requests := []string{"customer=7", "customer=8", "session=u", "session=s&customer=8"}
+	for erased, destroyed := range map[string][]string{
+		"session:u": {"session=u"},
+		// The history of session s can list the items of customer 7.
+		"7": {"customer=7", "session=s&customer=8"},
+	} {
+		s, ids := shopWithGuests(t), map[string][16]byte{}
+		for _, inputs := range requests {
+			s.offer(inputs, `"k":2`)
+			ids[inputs] = s.recent.ring[s.recent.next-1].id
+		}
+		eraseCustomer(t, s.Server, erased, func() {})
+		for inputs, id := range ids {
+			kept := s.recent.find(id, s.deps.Now()) != nil
+			if kept == slices.Contains(destroyed, inputs) {
+				t.Errorf("after erasing %s, the prediction for %s is kept: %v", erased, inputs, kept)
+			}
+		}
 	}
 }
 

@@ -40,10 +40,20 @@ func HistoriesOf(s *schemas.Schema) *Histories {
 
 // SharesHistories reports whether the schema has a history column that can mix ids from the rows of
 // different customers.
-func SharesHistories(s *schemas.Schema) bool {
+func SharesHistories(s *schemas.Schema) bool { return sharesHistories(s, nil) }
+
+// SharesHistoriesAcrossSessions is like SharesHistories, but ignores the history of a session.
+func SharesHistoriesAcrossSessions(s *schemas.Schema) bool {
+	return sharesHistories(s, schemas.SessionColumn(s))
+}
+
+// sharesHistories ignores the histories that are grouped by `except`, which may be nil.
+func sharesHistories(s *schemas.Schema, except *schemas.Column) bool {
 	owners := OwnersOf(s)
-	return slices.ContainsFunc(s.Columns,
-		func(c schemas.Column) bool { return c.By != "" && (len(owners) != 1 || c.By != owners[0].Name) })
+	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
+		return c.By != "" && (except == nil || c.By != except.Name) &&
+			(len(owners) != 1 || c.By != owners[0].Name)
+	})
 }
 
 // Note records that the given row is being removed. Later calls of Histories.Blank then clear any

@@ -315,14 +315,12 @@ func (o *Owned) InPredictions(
 	}
 	visitors := forget.VisitorsOf(schema)
 	shared := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool {
-		return r.Name == schema.Name && r.Count > 0 && forget.SharesHistories(schema)
+		return r.Name == schema.Name && r.Count > 0 && forget.SharesHistoriesAcrossSessions(schema)
 	})
 	return func(id func() string, at time.Time, row schemas.Row) bool {
 		if !o.wants(visitors, row, &o.OwnerlessPredictions) {
-			if session, ok := visitors.Session(row); ok {
-				return o.covered.Has(session)
-			}
-			return shared
+			session, ok := visitors.Session(row)
+			return shared || ok && o.covered.Has(session)
 		}
 		found := o.predictionsOf(model, false)
 		found.Count++
