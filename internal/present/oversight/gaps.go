@@ -15,6 +15,12 @@ type Gap struct {
 	Fix string // what the node owner should do, as an imperative
 }
 
+const predictionsExpire = "earlier predictions are dropped after 24 hours or when the node restarts"
+
+// SessionPredictionsFix is the fix for [audit.GapPredictions] if a table has a session column.
+const SessionPredictionsFix = "send the owner or session column with every prediction request " +
+	"(for an event log, the session is enough); " + predictionsExpire
+
 // GapOf returns the explanation and the fix for one reason why an erasure was only partial. The
 // name is one of those in [audit.Gaps].
 func GapOf(name string) Gap {
@@ -29,8 +35,7 @@ func GapOf(name string) Gap {
 			"add the owner column to the files that contained those rows and import the files again; then " +
 				"destroy any rows that still have no customer id with choir data erase --ownerless --yes"},
 		audit.GapPredictions: {"stored predictions have no customer id",
-			"send the owner column with every prediction request; earlier predictions are dropped " +
-				"after 24 hours or when the node restarts"},
+			"send the owner column with every prediction request; " + predictionsExpire},
 		audit.GapTrainer: {"the external trainer may read its own data",
 			"erase the customer from the trainer's data manually; a node can confirm a complete erasure " +
 				"only if it has no trainer or sets trainer: {tables_only: true}"},

@@ -74,7 +74,8 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"personal models")
 	var reasons, hints []string
 	for _, name := range o.Gaps() {
-		reasons, hints = append(reasons, oversight.GapOf(name).Why), append(hints, gapHint(name, c.Node))
+		reasons = append(reasons, oversight.GapOf(name).Why)
+		hints = append(hints, gapHint(name, c.Node, o))
 	}
 	if len(reasons) == 0 || c.Ownerless {
 		return nil

@@ -87,7 +87,7 @@ func runOwnerQuery(
 // printLimits prints which rows could not be searched for a customer's id, with a fix for each
 // cause. If the customer has a tombstone, it also prints which rows can no longer be imported.
 func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
-	sessions := slices.ContainsFunc(o.Tables, func(r store.OwnedRows) bool { return r.Session != "" })
+	sessions := hasSessions(o)
 	switch {
 	case f.Session != "" && !sessions:
 		fmt.Fprintln(w, "no table has a column marked session: true")
@@ -101,17 +101,25 @@ func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
 			strings.Join(o.Skipped, ", "))
 	}
 	for _, gap := range o.Gaps() {
-		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, f.Node))
+		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, f.Node, o))
 	}
 	if o.Tombstone != nil {
 		fmt.Fprintln(w, tombstoneText(o.Tombstone, f.noun()))
 	}
 }
 
+// hasSessions reports whether one of the searched tables has a session column.
+func hasSessions(o *store.Owned) bool {
+	return slices.ContainsFunc(o.Tables, func(r store.OwnedRows) bool { return r.Session != "" })
+}
+
 // gapHint returns the suggested fix for a gap, which is a reason why some data could not be
 // searched. If the fix ends in a command, gapHint appends --node so that the command acts on the
 // given shop.
-func gapHint(gap, shop string) string {
+func gapHint(gap, shop string, o *store.Owned) string {
+	if gap == audit.GapPredictions && hasSessions(o) {
+		return oversight.SessionPredictionsFix
+	}
 	fix := oversight.GapOf(gap).Fix
 	if shop != "" && (gap == audit.GapColumn || gap == audit.GapRows || gap == audit.GapDamage) {
 		fix += " --node " + shop
