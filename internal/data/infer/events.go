@@ -81,10 +81,68 @@ func (d *drafter) draftEvents(item *profile, out *Draft) error {
 	if kind != nil {
 		d.choosePurchases(kind, out)
 	}
+	d.warnOfEqualTimes(cmp.Or(session, customer), when, out)
 	used := slices.DeleteFunc(slices.Clone(d.columns),
 		func(p *profile) bool { return p.event == 0 && p != customer })
 	d.takeLog(item, cmp.Or(session, customer), when, used, out)
 	return nil
+}
+
+// warnOfEqualTimes warns if the order of the rows decides the order of a tenth of the events.
+// Purchases with the same time are one order, so their order does not matter.
+func (d *drafter) warnOfEqualTimes(visitor, when *profile, out *Draft) {
+	type moment struct {
+		visitor string
+		at      float64
+	}
+	visitors, times, purchases := d.cells(visitor), d.cells(when), d.purchaseRows()
+	s, at := when.candidate(schemas.Time).schema, make([]float64, 1)
+	previous, bought := map[string]float64{}, map[moment]bool{}
+	var events, equal, rises, falls int
+	for row, id := range visitors {
+		if slices.Contains(d.fileEnds, row) {
+			clear(previous)
+			clear(bought)
+		}
+		// drafter.instants would drop fractions of a second.
+		if id == "" || times[row] == "" || when.probe.Read(s, times[row], at) != nil {
+			continue
+		}
+		now := moment{id, at[0]}
+		events++
+		if hasOrder, seen := bought[now]; seen && !(hasOrder && purchases[row]) {
+			equal++
+		}
+		if last, ok := previous[id]; ok && now.at > last {
+			rises++
+		} else if ok && now.at < last {
+			falls++
+		}
+		previous[id], bought[now] = now.at, bought[now] || purchases[row]
+	}
+	if equal == 0 || 10*equal < events {
+		return
+	}
+	advice := "the file must list each visit oldest first, or have finer times"
+	if falls > 2*rises { // in a shuffled file, times fall as often as they rise
+		advice = "the file is newest first and must be reversed, or the model learns the visits backwards"
+	}
+	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %d %% of the events have the same "+
+		"time as their visitor's previous event, so the order of the rows decides which came first; %s",
+		when.name, 100*equal/events, advice))
+}
+
+// purchaseRows marks the recorded rows that are purchases.
+func (d *drafter) purchaseRows() []bool {
+	kind := d.eventColumn(kindRole)
+	if kind == nil {
+		return make([]bool, d.rows)
+	}
+	var purchases []bool
+	for _, value := range d.cells(kind) {
+		purchases = append(purchases, slices.Contains(kind.column.Purchase, value))
+	}
+	return purchases
 }
 
 // choosePurchases sets the kinds of events that mean a purchase.

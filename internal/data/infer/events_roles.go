@@ -74,6 +74,12 @@ func (c *collection) chooseEventRoles() error {
 		c.eventRemark = doubt + "; if the rows are visitors' events, such as views, pass " + g.flag()
 		return nil
 	}
+	if reread, err := c.hideNotSet(); err != nil {
+		return err
+	} else if reread {
+		c.match()
+		return c.chooseEventRoles()
+	}
 	for role, p := range map[eventRole]*profile{itemRole: g.item, sessionRole: g.session,
 		kindRole: g.kind, searchRole: g.search} {
 		for _, own := range g.inAllFiles(p) {
@@ -82,6 +88,32 @@ func (c *collection) chooseEventRoles() error {
 	}
 	c.events = true
 	return nil
+}
+
+// notSet is what Google Analytics exports in place of a missing value.
+const notSet = "(not set)"
+
+// hideNotSet adds notSet to the missing values of the files that have it, and profiles them again.
+func (c *collection) hideNotSet() (reread bool, err error) {
+	for _, e := range c.files {
+		if !slices.ContainsFunc(e.columns, func(p *profile) bool {
+			return p.words[notSet] > 0 || p.words == nil && slices.Contains(p.sample, notSet)
+		}) {
+			continue
+		}
+		e.addMissing([]string{notSet})
+		flag := dialects.FlagText("missing", e.how.Missing)
+		if e.piped {
+			c.eventRemark = notSet + " is read as a value; to treat it as missing, pass " + flag
+			continue
+		}
+		c.eventRemark = notSet + " is treated as a missing value, as with " + flag
+		if err := c.profileFile(e); err != nil {
+			return false, err
+		}
+		reread = true
+	}
+	return reread, nil
 }
 
 func (c *collection) guessEvents() *eventGuess {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,8 +85,10 @@ func TestDraftRecognisesEventLogs(t *testing.T) {
 		hasRoles("aid", "ts", "session", "", "type", "", `purchase: \[orders\]`))
 	add("Yoochoose", "Session ID,Timestamp,Item ID,Category", "visit time item 0|S|1",
 		hasRoles("Item ID", "Timestamp", "Session ID", "", "", "", ""))
-	add("Diginetica", "sessionId,userId,itemId,timeframe,eventdate", "visit NA item row day",
-		hasRoles("itemId", "eventdate", "sessionId", "userId", "", "", ""))
+	dates := hasRoles("itemId", "eventdate", "sessionId", "userId", "", "", "")
+	dates.not = slices.DeleteFunc(dates.not, func(text string) bool { return text == "warning" })
+	dates.want = append(dates.want, "warning: column eventdate: .* same time")
+	add("Diginetica", "sessionId,userId,itemId,timeframe,eventdate", "visit NA item row day", dates)
 	add("GA4", "event_date,event_timestamp,event_name,user_id,user_pseudo_id,ga_session_id,"+
 		"ga_session_number,item_id,item_name,quantity",
 		"yyyymmdd us view_item|select_item|add_to_cart|begin_checkout|purchase member user visit "+
@@ -176,6 +179,48 @@ func TestEventFlags(t *testing.T) {
 			flags: DraftFlags{Search: "search_term", Owner: "search_term"}},
 		"a group": {files: shop, flags: DraftFlags{Session: "session_id", Group: "user_id"},
 			refusal: "describe an event log"},
+	})
+}
+
+func TestDraftWarnsOfEqualEventTimes(t *testing.T) {
+	const header = "at,session_id,event_type,sku"
+	reversed := func(file string) string {
+		lines := slices.Collect(strings.Lines(file))
+		slices.Reverse(lines[1:])
+		return strings.Join(lines, "")
+	}
+	days := eventLog(header, "day session view|view|cart item")
+	orders := rows(header, 300, func(i int) string {
+		return fmt.Sprintf("2026-03-01 08:0%d:00,s%d,%s,p%d", min(i%5, 2), i/5,
+			cycle("view cart buy buy buy")(i), i%19)
+	})
+	quick := rows(header, 300, func(i int) string {
+		return fmt.Sprintf("%d,s%d,view,p%d", 1772352000000+int64(i)*100, i/5, i%19)
+	})
+	checkDrafts(t, map[string]draftCase{
+		"milliseconds": {files: all(quick), want: all("event: true"), not: all("same time")},
+		"only dates": {files: all(days), not: all("newest first"),
+			want: all(`warning: column at: 7\d % of the events have the same time.*oldest first`)},
+		"newest first":                 {files: all(reversed(days)), want: all("newest first and must be reversed")},
+		"newest first with fine times": {files: all(reversed(shopEvents())), not: all("warning")},
+		"orders":                       {files: all(orders), want: all("event: true"), not: all("warning")},
+		"shops with the same ids": {files: all(shopEvents(), shopEvents()), jointOnly: true,
+			not: all("same time")},
+	})
+}
+
+func TestDraftTreatsNotSetAsMissing(t *testing.T) {
+	notSet := func(header, cells string) string {
+		return strings.ReplaceAll(eventLog(header, cells), ",,", ",(not set),")
+	}
+	searches := notSet("at,session_id,sku,event_name,query", "time session viewed view|cart term")
+	views := notSet("at,session_id,sku,event_name", "time session viewed view|cart")
+	want := all("event: true", `treated as a missing value, as with --missing.*\(not set\)`)
+	not := all(`categories: [^}]*not set`)
+	checkDrafts(t, map[string]draftCase{
+		"with searches":    {files: all(searches), want: want, not: not},
+		"without searches": {files: all(views), want: want, not: not},
+		"two shops":        {files: all(views, views), jointOnly: true, want: want, not: not},
 	})
 }
 
