@@ -201,9 +201,9 @@ func TestDraftWarnsOfEqualEventTimes(t *testing.T) {
 		"milliseconds": {files: all(quick), want: all("event: true"), not: all("same time")},
 		"only dates": {files: all(days), not: all("newest first"),
 			want: all(`warning: column at: 7\d % of the events have the same time.*oldest first`)},
-		"newest first":                 {files: all(reversed(days)), want: all("newest first and must be reversed")},
-		"newest first with fine times": {files: all(reversed(shopEvents())), not: all("warning")},
-		"orders":                       {files: all(orders), want: all("event: true"), not: all("warning")},
+		"newest first": {files: all(reversed(days)), want: all("newest first and must be reversed")},
+		"fine times":   {files: all(reversed(shopEvents())), not: all("warning")},
+		"orders":       {files: all(orders), want: all("event: true"), not: all("warning")},
 		"shops with the same ids": {files: all(shopEvents(), shopEvents()), jointOnly: true,
 			not: all("same time")},
 	})
