@@ -130,7 +130,7 @@ class Node:
 
     def predict(self, c: Case, **parameters: object) -> list[str]:
         if rows := [e for e in c.past if id(e) not in self.posted]:
-            self.post(f"/v2/tables/{ITEM}/rows", rows)
+            self.post(f"/v2/tables/events/rows", rows)
             self.posted.update(map(id, rows))
         session = {"name": SESSION, "datatype": "BYTES", "shape": [1], "data": [c.target[SESSION]]}
         parameters["target"] = "purchase" if c.purchase else "view"
@@ -153,7 +153,7 @@ def federation(args: argparse.Namespace, shops: list[list[Row]]) -> Iterator[lis
             return done.stdout
 
         (folder / "nodes").mkdir(0o700)
-        files = {f"s{i}": rows for i, rows in enumerate(shops)} | {"all": [e for rows in shops for e in rows]}
+        files = {f"s{i}": rows for i, rows in enumerate(shops)} | {"events": [e for rows in shops for e in rows]}
         for name, rows in files.items():
             with (folder / f"{name}.csv").open("w") as f:
                 writer = csv.DictWriter(f, rows[0])
@@ -161,7 +161,7 @@ def federation(args: argparse.Namespace, shops: list[list[Row]]) -> Iterator[lis
                 writer.writerows(sorted(rows, key=lambda e: e[TIME]))
         for i in range(len(shops)):
             (folder / f"nodes/s{i}.yaml").write_text(f"name: s{i}\ndir: s{i}\nhttp: 127.0.0.1:{args.port + 1 + i}\n")
-        (folder / "schema.yaml").write_text(choir("data", "schema", "--draft", "all.csv"))
+        (folder / "schema.yaml").write_text(choir("data", "schema", "--draft", "events.csv"))
         entries = "".join(f"  - {{name: s{i}, file: s{i}.csv}}\n" for i in range(len(shops)))
         (folder / "shops.yaml").write_text("shops:\n" + entries)
         settings = "minimum_cohort: 1" if len(shops) == 1 else args.job

@@ -221,6 +221,9 @@ func (c *Column) hash(text string, into []float64) error {
 	if !utf8.ValidString(text) {
 		return errors.New("the text is not valid UTF-8")
 	}
+	if c.Search { // input methods for Chinese and Japanese type full-width letters
+		text = Narrow(text)
+	}
 	n := 0
 	for id := range c.tokeniser().ids(text) {
 		if n == len(into) {
