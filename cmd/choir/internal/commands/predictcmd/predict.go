@@ -37,7 +37,7 @@ type Command struct {
 	Items      int      `short:"k" default:"10" help:"Number of items to recommend." group:"Recommendations:"`
 	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM" group:"Recommendations:"`
-	OnlyNew    bool     `help:"Recommend only items that the customer has not bought before." group:"Recommendations:"`
+	OnlyNew    bool     `help:"Omit the items that the customer has bought, or that the session has seen." group:"Recommendations:"`
 	Target     string   `help:"For an event log: predict the next view (the default) or the purchase." enum:"view,purchase," default:"" placeholder:"view|purchase" group:"Recommendations:"`
 	Rerank     []string `help:"For an event log: reorder these search results, given in the search engine's order. All are returned." placeholder:"ITEM" group:"Recommendations:"`
 	Values     []string `arg:"" optional:"" help:"A data file, - for standard input, or KEY=VALUE for each input. Omitted inputs are treated as missing values." placeholder:"FILE|KEY=VALUE"`
