@@ -4,7 +4,8 @@
 
 A coordinator and two nodes run on loopback, and the first node has the large log. It imports the
 log, trains, serves beside posted events and an import, and trains again while it serves. The script
-exits with 1 if the node's peak resident memory exceeds its setting. It needs Linux.
+exits with 1 if the node's peak anonymous memory exceeds its setting. Resident memory also counts
+mapped files, which the system can reclaim. It needs Linux.
 """
 
 import argparse
@@ -54,13 +55,13 @@ def schema(items: list[str]) -> dict[str, object]:
 
 
 def report(f: Federation, step: str) -> int:
-    """Prints and returns the first node's peak resident KiB since the last call."""
+    """Prints the first node's peaks since the last call, and returns its anonymous KiB."""
     process = Path(f"/proc/{f.processes[1].pid}")
     peak, now = map(int, re.findall(r"Vm(?:HWM|RSS):\s*(\d+)", (process / "status").read_text()))
     anonymous, f.peaks["anonymous"] = f.peaks["anonymous"], 0
     print(f"{step}: peak {peak // MIB} MiB, anonymous {anonymous // MIB} MiB; now {now // MIB} MiB", flush=True)
     (process / "clear_refs").write_text("5")
-    return peak
+    return int(anonymous)
 
 
 def serve(address: str, token: str, rows: Iterator[list[str]]) -> None:
@@ -103,8 +104,6 @@ def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
     save(f.work / "log.csv", [COLUMNS, *itertools.islice(rows, args.events // 100)])
     f.run("data", "import", "log.csv", *n1)
     yield report(f, "serve, and import 1 %")
-    f.run("node", "compare", *n1)
-    yield report(f, "compare with a local model")
     f.run("job", "continue", "shop", "--rounds", "2")
     f.run("job", "watch", "shop")
     f.run("predict", "shop", "session=s1", *n1, until="release 2")

@@ -139,11 +139,13 @@ func (e *Evaluator) measureBaskets(
 
 // fitBytes returns the memory that a local basket model needs. basket.Fit holds a model, and each
 // count as an int32, as an int64 and in a float64 matrix.
+// For events, the visitors' paths and the decoded pairs take the matrix's place.
 func fitBytes(m *model.Model) int64 {
+	counts := basket.CountsLen
 	if schemas.IsEventLog(m.Schema) {
-		return int64(4*len(m.Params) + 12*basket.EventCountsLen(m.Network.Outputs())) // no matrix
+		counts = basket.EventCountsLen
 	}
-	return int64(4*len(m.Params) + 20*basket.CountsLen(m.Network.Outputs()))
+	return int64(4*len(m.Params) + 20*counts(m.Network.Outputs()))
 }
 
 // withLogMemory runs a background task that holds a purchase log and `need` more bytes.
