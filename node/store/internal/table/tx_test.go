@@ -90,12 +90,16 @@ func TestCommitRefusesAnOwnerWhoWasErasedMeanwhile(t *testing.T) {
 
 func TestCommitHidesTheRowsOfSuspendedOwners(t *testing.T) {
 	table := openTable(t)
-	must(t, table.Policy().Suspend([]string{"7"}, false))
+	who, err := forget.Named("7")
+	must(t, err)
+	table.Policy().Suspend(who, false)
 	edit(t, table, func(tx *Tx) { addRows(t, tx, 5, 7, 9) })
 	wantOwners(t, table, 5, 9)
-	must(t, errors.Join(table.Policy().Suspend(nil, true), table.ApplySuspensions(t.Context())))
+	table.Policy().Suspend(nil, true)
+	must(t, table.ApplySuspensions(t.Context()))
 	wantOwners(t, table, 5, 9)
-	must(t, errors.Join(table.Policy().Suspend(nil, false), table.ApplySuspensions(t.Context())))
+	table.Policy().Suspend(nil, false)
+	must(t, table.ApplySuspensions(t.Context()))
 	wantOwners(t, table, 5, 7, 9)
 }
 
