@@ -99,5 +99,6 @@ func SplitMarkers(missing string) (common, own string) {
 
 // isMarker reports whether a word is a well-known way to write a missing value.
 func isMarker(word string) bool {
-	return isGap(word) || schemas.IsMissingWord(word) || strings.EqualFold(word, "tbd")
+	return isGap(word) || schemas.IsMissingWord(word) || strings.EqualFold(word, "tbd") ||
+		word == notSet
 }
