@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http/httptest"
@@ -52,6 +53,18 @@ func (g *traffic) rows(from, to int) string {
 	return b.String()
 }
 
+// jsonRow converts a line of CSV to the object that a shop's server would post.
+func jsonRow(header, line string) string {
+	cells, object := strings.Split(strings.TrimSpace(line), ","), map[string]string{}
+	for i, name := range strings.Split(strings.TrimSpace(header), ",") {
+		if cells[i] != "" {
+			object[name] = cells[i]
+		}
+	}
+	body, _ := json.Marshal(object)
+	return string(body)
+}
+
 // BenchmarkBesideWrites measures the p99 latency of 500 requests per second over HTTP, to a table
 // of a million rows. Each iteration has ten seconds without writes. It then has ten seconds with
 // 100 posted rows per second and an import of 10,000 rows. Their ratio should be at most 3.
@@ -91,7 +104,7 @@ func BenchmarkBesideWrites(b *testing.B) {
 					for row := range strings.Lines(rows) {
 						time.Sleep(time.Until(due))
 						start := time.Now()
-						s.send(row)
+						s.post("rows", jsonRow(header, row))
 						posts, due = append(posts, time.Since(start)), due.Add(phase/posted)
 					}
 				})

@@ -12,9 +12,11 @@
 package readers
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 
 	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
@@ -82,6 +84,10 @@ func (f Format) read(
 	return f.parse(r, name, s, p, each)
 }
 
+// buffers holds the readers that Detect would allocate. One for each posted row would make the
+// garbage collector run often enough to delay predictions.
+var buffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, parse.BufferSize) }}
+
 func (f Format) parse(
 	r io.Reader, name string, s *schemas.Schema, p parse.Parser,
 	each func(line int, row schemas.Row) error,
@@ -89,6 +95,17 @@ func (f Format) parse(
 	p = p.WithEarlier()
 	p.Sample = &parse.EncodingSample{}
 	defer func() { err = p.Sample.Explain(err) }()
+	if f == "" && !NewParser(CSV{}).IsTyped(r) {
+		buffered := buffers.Get().(*bufio.Reader)
+		buffered.Reset(r)
+		r = buffered
+		defer func() {
+			if err == nil { // the file has been read to its end
+				buffered.Reset(nil)
+				buffers.Put(buffered)
+			}
+		}()
+	}
 	switch f, r = f.Detect(r); f {
 	case FormatCSV:
 		return p.ReadTable(r, name, s, each)
