@@ -17,8 +17,8 @@ func TestOffersOfEventLogs(t *testing.T) {
 		s := &schemas.Schema{}
 		err := json.Unmarshal([]byte(`{"name":"log","unit":"row","label":"i","baskets":true,
 			"grow":true,"replaceGroups":true,"columns":[{"name":"t","kind":"time"},
-			{"name":"u","owner":true},{"name":"i","kind":"id","categories":["a","b"]},` + columns + `
-			{"name":"h","kind":"sequence","length":2,"max":2,"of":"i","by":"` + by + `"}]}`), s)
+			{"name":"u","owner":true},{"name":"i","kind":"id","categories":["a","b"]},`+columns+`
+			{"name":"h","kind":"sequence","length":2,"max":2,"of":"i","by":"`+by+`"}]}`), s)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,12 +18,12 @@ func TestJobsOnAnEventLog(t *testing.T) {
   {name: item, kind: id, required: true, categories: [tea, cup, pot]}]}`)
 	const unsupported = "does not support an event log"
 	for lines, want := range map[string]string{
-		"":                                 "<nil>",
-		"recommend: baskets":               "<nil>",
-		"privacy: {updates: masked}":       "<nil>",
-		"recommend: neural":                "the schema is an event log",
-		"privacy: {epsilon: 8}":            unsupported,
-		"privacy: {epsilon: 8, user: who}": unsupported,
+		"":                           "<nil>",
+		"recommend: baskets":         "<nil>",
+		"privacy: {updates: masked}": "<nil>",
+		"recommend: neural":          "the schema is an event log",
+		"privacy: {protect: example, epsilon: 8}":        unsupported,
+		"privacy: {protect: node, epsilon: 8}":           unsupported,
 		"population: devices\nprivacy: {updates: plain}": unsupported,
 	} {
 		path := filepath.Join(dir, "job.yaml")
