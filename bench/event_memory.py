@@ -50,8 +50,8 @@ def schema(items: list[str]) -> dict[str, object]:
         {"name": "term", "search": True},
         {"name": "history", "kind": "sequence", "length": 20, "max": len(items), "of": "item", "by": "session"},
     ]
-    options = {"baskets": True, "replaceGroups": True, "grow": True}
-    return {"name": "events", "unit": "event", "label": "item", "columns": columns} | options
+    options: dict[str, object] = {"baskets": True, "replaceGroups": True, "grow": True}
+    return {"name": "events", "unit": "event", "label": "item", "columns": columns, **options}
 
 
 def report(f: Federation, step: str) -> int:

@@ -130,7 +130,7 @@ class Node:
 
     def predict(self, c: Case, **parameters: object) -> list[str]:
         if rows := [e for e in c.past if id(e) not in self.posted]:
-            self.post(f"/v2/tables/events/rows", rows)
+            self.post("/v2/tables/events/rows", rows)
             self.posted.update(map(id, rows))
         session = {"name": SESSION, "datatype": "BYTES", "shape": [1], "data": [c.target[SESSION]]}
         parameters["target"] = "purchase" if c.purchase else "view"

@@ -127,7 +127,7 @@ func (e *Evaluator) measureBaskets(
 	ctx context.Context, m *model.Model, rows *examples.Reader, b Basis,
 ) (found *metricfmt.Baskets, err error) {
 	need := fitBytes(m)
-	if !e.TrainLocal || e.Examples.CheckModel(need, 0) != nil {
+	if !e.TrainLocal || e.checkFit(m, rows) != nil {
 		need = 0
 	}
 	err = e.withLogMemory(ctx, need, func(ctx context.Context) (err error) {
@@ -146,6 +146,17 @@ func fitBytes(m *model.Model) int64 {
 		counts = basket.EventCountsLen
 	}
 	return int64(4*len(m.Params) + 20*counts(m.Network.Outputs()))
+}
+
+// checkFit returns an error if the node's memory has no room for a local model. An event log is then
+// indexed twice, for predictions and for the comparison.
+func (e *Evaluator) checkFit(m *model.Model, rows *examples.Reader) error {
+	const bytesPerEvent = 48
+	need, sn := fitBytes(m), rows.Snapshot()
+	if schemas.IsEventLog(m.Schema) {
+		need += 2 * bytesPerEvent * int64(sn.Count(store.Train)+sn.Count(store.Validation))
+	}
+	return e.Examples.CheckModel(need, 0)
 }
 
 // withLogMemory runs a background task that holds a purchase log and `need` more bytes.

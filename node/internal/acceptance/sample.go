@@ -102,7 +102,7 @@ func (e *Evaluator) Sample(
 func (e *Evaluator) testBaskets(
 	ctx context.Context, m *model.Model, rows *examples.Reader, b Basis, arrival examples.Mark,
 ) (served, local []basket.Outcome, err error) {
-	if err := e.Examples.CheckModel(fitBytes(m), 0); err != nil {
+	if err := e.checkFit(m, rows); err != nil {
 		return nil, nil, err
 	}
 	switch earlier, err := rows.StoredUntil(arrival); {
