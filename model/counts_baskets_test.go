@@ -23,6 +23,26 @@ func TestBasketModelExportsToONNX(t *testing.T) {
 	if slices.Min(params) >= 0 {
 		t.Fatal("the model has no negative weight")
 	}
+	checkCountsInONNX(t, rng, n, params)
+}
+
+func TestEventModelExportsToONNX(t *testing.T) {
+	tier.Programs.Require(t)
+	rng, n := rand.New(rand.NewPCG(1, 0)), recommender(t, RecommendEvents)
+	params, sum := n.Initial(1), make([]int32, n.Pairs())
+	for i := range sum {
+		sum[i] = 3 + rng.Int32N(600)
+	}
+	SetCounts(n, params, sum)
+	SetCounts(n, params, sum)
+	if slices.Max(params[:n.Outputs()*n.Outputs()]) <= 0 {
+		t.Fatal("the model has no pairs")
+	}
+	checkCountsInONNX(t, rng, n, params)
+}
+
+func checkCountsInONNX(t *testing.T, rng *rand.Rand, n *Network, params []float32) {
+	t.Helper()
 	c := onnxCase{spec: n.Spec()}
 	x, feed := c.input(rng, n, 20)
 	want := make([]float32, 20*n.Outputs())

@@ -500,7 +500,8 @@ func fieldsOf(t *testing.T, m []byte) map[uint64][]wireField {
 // The cases cover every kind of layer.
 func TestONNXCoversLayers(t *testing.T) {
 	// Separate tests cover these kinds, which have no int8 variant.
-	seen := map[string]bool{TreesName: true, families.ForestKind: true, families.BasketsKind: true}
+	seen := map[string]bool{TreesName: true, families.ForestKind: true, families.BasketsKind: true,
+		families.EventsKind: true}
 	for _, c := range onnxCases(t) {
 		for _, l := range c.spec.Layers {
 			seen[l.Kind] = true

@@ -26,15 +26,15 @@ func TestErasuresSkipTablesWithoutCustomers(t *testing.T) {
 		l.write("plain.yaml", "%s", plain)
 		l.write("declared.yaml", "%s", l.choir(draft+" --no-customers"))
 		l.expect(l.waitingFor(exitUsage, draft+" --no-customers --owner item"),
-			"item is an owner or group column")
+			"item is an owner, session or group column")
 		l.write("grouped.yaml", "%s  - {name: order, group: true}\nnoCustomers: true\n", plain)
 
 		const schema = "data schema --config ./n1.yaml "
 		const erase = "data erase --config ./n1.yaml --owner 17 --yes"
 		l.addLetters(l.shops[0], true, "anna")
 		l.switchOff(l.shops[0])
-		l.refuses(schema+"./grouped.yaml", "order is an owner or group column")
-		l.refuses(schema+"--no-customers --table letters", "who is an owner or group column")
+		l.refuses(schema+"./grouped.yaml", "order is an owner, session or group column")
+		l.refuses(schema+"--no-customers --table letters", "who is an owner, session or group column")
 		_, notes, _ = l.command("data import --config ./n1.yaml --schema ./declared.yaml ./sales.csv")
 		l.expect(notes, "erasures skip table sales")
 		l.choir(erase)
