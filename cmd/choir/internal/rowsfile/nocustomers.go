@@ -12,8 +12,8 @@ import (
 // declareNoCustomers applies --no-customers to a drafted schema.
 func (from SchemaSource) declareNoCustomers(s *schemas.Schema) error {
 	if name := schemas.CustomerColumn(s); from.NoCustomers && name != "" {
-		return usererr.Usage("--no-customers is not allowed, because "+name+" is an owner or group "+
-			"column", "if it identifies neither customers nor orders, add --owner none or --group none")
+		return usererr.Usage("--no-customers is not allowed, because "+name+" is an owner, "+
+			"session or group column", "if it identifies neither customers nor orders, add --owner none or --group none")
 	}
 	s.NoCustomers = from.NoCustomers
 	return nil
