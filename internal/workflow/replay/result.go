@@ -98,7 +98,7 @@ func (p *Player) result(f *File, c Config) (*Result, error) {
 			r.FirstRows += len(batch.arriving(node))
 		}
 	}
-	if c.trainsBaskets() {
+	if p.orders != nil || p.events != nil {
 		r.compareBaskets(p.table.schema)
 	} else if err := p.scoreRows(f, r); err != nil {
 		return nil, fmt.Errorf("score the predictions: %w", err)
