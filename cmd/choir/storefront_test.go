@@ -62,7 +62,7 @@ func openStorefront(t *testing.T) *storefront {
 		t.Fatalf("storefront prints %q", line)
 	}
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
-		Director: func(r *http.Request) { r.URL.Scheme, r.URL.Host = "http", address },
+		Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", address },
 		ModifyResponse: func(r *http.Response) error {
 			dump, err := httputil.DumpResponse(r, true)
 			s.mu.Lock()
