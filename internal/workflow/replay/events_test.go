@@ -124,3 +124,22 @@ func TestEventsTakeNoFeedbackAndNoOtherModel(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestRepeatedEventsArePostedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, c := eventFile(t)
+		ctx := testseed.Context(t)
+		p, err := NewPlayer(ctx, f.table.schema, f.nodes, c)
+		must(t, err)
+		defer func() { must(t, p.Close()) }()
+		row := f.periods[f.first].Rows[0][:1]
+		must(t, p.Begin(ctx, f.periods[:f.first]))
+		table := p.Node(p.Members[0].Name).Store()
+		must(t, p.post(ctx, 0, row))
+		before := table.Revision()
+		must(t, p.post(ctx, 0, row))
+		if table.Revision() == before {
+			t.Error("the second event was taken for a retry")
+		}
+	})
+}

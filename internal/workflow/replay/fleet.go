@@ -26,6 +26,7 @@ type Fleet struct {
 	encoders    map[string][]byte
 	Members     []*Member
 	clockOffset atomic.Int64  // nanoseconds ahead of the real clock
+	requests    atomic.Uint64 // number of requests that were sent to nodes
 	released    chan struct{} // signalled when any node loads a release
 
 	LatestRelease uint64               // newest release when Wait last returned

@@ -263,6 +263,8 @@ func (f *Fleet) send(
 	if err != nil {
 		return err
 	}
+	// Without a key, a node would take a repeated event for a retry.
+	req.Header.Set("Idempotency-Key", fmt.Sprint(f.requests.Add(1)))
 	w := &responseRecorder{header: http.Header{}, code: http.StatusOK}
 	f.Node(name).Handler().ServeHTTP(w, req)
 	if w.code != http.StatusOK {
