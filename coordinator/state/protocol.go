@@ -421,7 +421,10 @@ func SchemaNeeds(schema []byte) uint32 {
 		// A malformed schema is rejected elsewhere.
 		return protocol.Oldest
 	}
+	var history struct{ Totals bool }
+	_ = json.Unmarshal(s.History, &history) // an absent or malformed history has no totals
 	version := max(protocol.RichInputs.NeededIf(s.Image != nil),
+		protocol.Totals.NeededIf(history.Totals),
 		protocol.OrderExports.NeededIf(s.LabelDelay != nil),
 		protocol.Baskets.NeededIf(s.Baskets != nil),
 		protocol.PeriodSplits.NeededIf(s.SplitBy != nil),
@@ -441,7 +444,8 @@ func SchemaNeeds(schema []byte) uint32 {
 			protocol.EventLogs.NeededIf(c.Session != nil || c.Event != nil || c.Search != nil),
 			protocol.TextEncoders.NeededIf(c.Keep != nil || c.Encoder != nil),
 		)
-		version = max(version, protocol.HistoryFeatures.NeededIf(c.Entity != nil))
+		version = max(version, protocol.HistoryFeatures.NeededIf(c.Entity != nil),
+			protocol.Totals.NeededIf(c.Entity != nil && c.Keep != nil))
 		inline = inline || c.Kind == schemas.Sequence && c.Of == ""
 		gathered = gathered || c.Of == s.Label
 		if c.Group != nil && c.Kind == schemas.Key {

@@ -264,6 +264,8 @@ const (
 	PeriodSplits Feature = V6
 	// Remarks adds the column key remarks.
 	Remarks Feature = V6
+	// Totals adds the history keys totals and plans, and entity columns that keep their ids.
+	Totals Feature = V6
 
 	// Privacy
 	//

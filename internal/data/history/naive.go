@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/smoothing"
 )
 
 // AverageWindows lists the lengths of the moving averages in Naive, in rows.
@@ -19,22 +20,29 @@ type Naive struct {
 	// false and Seasonal is the mean of seven rows.
 	Seasonal  float64
 	HasSeason bool
+	Smoothed  float64 // by seasonal exponential smoothing
 }
 
-// List returns the seasonal forecast and the means.
-func (n Naive) List() []float64 { return append([]float64{n.Seasonal}, n.Means[:]...) }
+// List returns the seasonal forecast, the means and the smoothed forecast.
+func (n Naive) List() []float64 {
+	return slices.Concat([]float64{n.Seasonal}, n.Means[:], []float64{n.Smoothed})
+}
 
 // NaiveFrom is the inverse of List. Forecasts that the list lacks are NaN.
 func NaiveFrom(list []float64) (n Naive) {
-	all := slices.Repeat([]float64{math.NaN()}, 1+len(n.Means))
+	all := slices.Repeat([]float64{math.NaN()}, 2+len(n.Means))
 	copy(all, list)
-	n.Seasonal = all[0]
+	n.Seasonal, n.Smoothed = all[0], all[len(all)-1]
 	copy(n.Means[:], all[1:])
 	return n
 }
 
-// SeriesEntity returns the entity that identifies a series: the first with the most columns.
+// SeriesEntity returns the entity that identifies a series: the first with the most columns, or
+// the one by which totals are summed.
 func SeriesEntity(s *schemas.Schema) string {
+	if s.History.Totals {
+		return s.History.By[0]
+	}
 	return slices.MaxFunc(s.History.By, func(a, b string) int {
 		return len(schemas.EntityColumns(s, a)) - len(schemas.EntityColumns(s, b))
 	})
@@ -89,5 +97,31 @@ func (t timing) naive(p past, at int64) (n Naive) {
 	if !n.HasSeason {
 		n.Seasonal = mean(7)
 	}
+	n.Smoothed = t.smoothed(p.events[:rows], at)
 	return n
+}
+
+// smoothed returns the exponential smoothing of sorted events for a later time.
+func (t timing) smoothed(events []event, at int64) float64 {
+	if len(events) == 0 {
+		return math.NaN()
+	}
+	const maxSeason = 7 * 24 // steps; it bounds the work for each row
+	season, step := int(max(t.season/t.step, 1)), float64(t.step)
+	if season > maxSeason {
+		season = 1
+	}
+	if t.step%(30*day) == 0 {
+		step *= 365.25 / 360 // calendar months
+	}
+	age := func(e event) int { return int(math.Round(float64(at-int64(e.time)) / step)) }
+	lead := age(events[len(events)-1])
+	y := slices.Repeat([]float64{math.NaN()}, min(age(events[0])-lead+1, smoothing.Window(season)))
+	target := len(y) - 1 + lead
+	for i := len(events) - 1; i >= 0 && age(events[i]) <= target; i-- {
+		y[target-age(events[i])] = float64(events[i].label)
+	}
+	var m smoothing.Model
+	m.Fit(y, season, nil)
+	return m.At(target)
 }

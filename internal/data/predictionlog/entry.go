@@ -44,7 +44,7 @@ type Entry struct {
 	// Shared is the federated model's number, its probability of true, or that of each class.
 	// Personal is empty unless a personal model was served instead.
 	Shared, Personal []float64
-	Naive            []float64 // for a series: the seasonal forecast, and then the moving averages
+	Naive            []float64 // for a series without totals: see history.Naive.List
 }
 
 // Keeps reports whether Entry.Inputs has the values of a column. Images are too large, and

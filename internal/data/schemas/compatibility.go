@@ -55,6 +55,7 @@ func (s *Schema) columnsByName() map[string]int {
 func (c *Column) Covers(older *Column) bool {
 	grown := *older
 	grown.Key = older.Key || c.Key
+	grown.Keep = older.Keep || KeepsID(c)
 	if c.Owner {
 		// Do not compare the `Required` field of owner columns, because Schema.After adjusts that
 		// field to suit the older schema.

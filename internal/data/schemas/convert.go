@@ -69,7 +69,7 @@ func Confining(s *Schema) *Terms {
 
 // Alike reports whether values can be converted between the two columns.
 func (c *Column) Alike(other *Column) bool {
-	if c.Kind == other.Kind && (c.KeepsText() || other.KeepsText()) {
+	if c.Kind == other.Kind && (c.KeepsText() || other.KeepsText() || KeepsID(c) || KeepsID(other)) {
 		return true
 	}
 	meaning := func(c Column) Column {
@@ -242,6 +242,8 @@ func (t *Terms) convert(i int, values, into []float64) {
 		}
 	case values == nil:
 		setMissing(into)
+	case c.Kind == Key: // only one of the columns keeps its ids
+		setMissing(into[copy(into, values):])
 	default:
 		into[0] = t.word(i, values[0], c.firstWord())
 		if c.Kind == Numeric && t.from.Grow {

@@ -9,7 +9,7 @@ func GroupKeys(s *Schema) *Keys {
 		return nil
 	}
 	from, to := s.Place(s.Columns[k].Name)
-	return &Keys{[]keyColumn{{&s.Columns[k], from, to}}}
+	return &Keys{[]keyColumn{{&s.Columns[k], from, min(to, from+keyValues)}}}
 }
 
 // GroupCounter numbers and counts the groups of rows. A row without a group is a group of its own.

@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,6 +24,12 @@ type History struct {
 	Horizon string `json:"horizon,omitempty"`
 	// Step is the time between the rows of a series, such as 1h, 1d, 7d or, for months, 30d.
 	Step string `json:"step,omitempty"`
+	// Totals makes a node sum its rows by step and by the first entity, and fill in zeros. The model
+	// then forecasts every step up to the horizon from the newest totals.
+	Totals bool `json:"totals,omitempty"`
+	// Plans lists the inputs of totals that change from step to step, such as a discount. Any other
+	// input is an attribute, which a series takes from its newest row.
+	Plans []string `json:"plans,omitempty"`
 }
 
 const (
@@ -51,6 +58,9 @@ func EntityColumns(s *Schema, entity string) []string {
 // HistoryColumns returns the feature columns of one entity, in the order in which package history
 // computes them.
 func HistoryColumns(s *Schema, entity string) (columns []Column) {
+	if s.History.Totals {
+		return totalsColumns(s, entity)
+	}
 	add := func(like Column, names ...string) {
 		for _, name := range names {
 			columns = append(columns, Column{Name: strings.ReplaceAll(entity, "+", "_") + "_" + name,
@@ -131,6 +141,7 @@ func (s *Schema) completeHistory() {
 			}
 		}
 	}
+	s.completeTotals()
 }
 
 func (s *Schema) checkHistory() error {
@@ -161,7 +172,7 @@ func (s *Schema) checkHistory() error {
 		}
 		features = append(features, HistoryColumns(s, entity)...)
 	}
-	return s.checkHistoryColumns(features)
+	return cmp.Or(s.checkTotals(), s.checkHistoryColumns(features))
 }
 
 // IsForecast reports whether the rows are series with a history.

@@ -67,6 +67,7 @@ func (s *Schema) join(c Column, old *Column) Column {
 		return c
 	}
 	c.Key, c.Entity = c.Key || old.Key, c.Entity || old.Entity
+	c.Keep = c.Keep || KeepsID(old)
 	switch {
 	case c.Hashed || c.Part != "":
 	case len(c.Categories) > 0:

@@ -97,19 +97,22 @@ func (c *Column) readKey(text string, into []float64) error {
 	for i := range keyValues {
 		into[i] = float64(binary.BigEndian.Uint64(sum[8*i:]) >> (64 - keyBits))
 	}
+	if c.Keep {
+		keepID(text, into[keyValues:])
+	}
 	return nil
 }
 
 // checkKeyValues returns an error unless the values are a valid key hash or are all missing.
 func checkKeyValues(values []float64) error {
 	missing := math.IsNaN(values[0])
-	for _, x := range values {
+	for _, x := range values[:keyValues] {
 		hash := !math.Signbit(x) && x < 1<<keyBits && x == math.Trunc(x)
 		if math.IsNaN(x) != missing || !missing && !hash {
 			return fmt.Errorf("the key hash is malformed: it contains %v", x)
 		}
 	}
-	return nil
+	return checkKeptID(values[keyValues:])
 }
 
 // Keyed reports whether the schema has key columns.
@@ -123,7 +126,9 @@ func (s *Schema) Keyed() bool {
 }
 
 // CanLogPredictions reports whether LogPredictions would have an effect. Recommenders have no log.
-func CanLogPredictions(s *Schema) bool { return s.Keyed() && s.LabelColumn().Kind != ID }
+func CanLogPredictions(s *Schema) bool {
+	return HasTotals(s) || s.Keyed() && s.LabelColumn().Kind != ID
+}
 
 // LogsPredictions reports whether a table has a prediction log. s may be nil.
 func LogsPredictions(s *Schema) bool { return s != nil && s.LogPredictions && CanLogPredictions(s) }
@@ -168,7 +173,7 @@ type Keys struct {
 
 type keyColumn struct {
 	*Column
-	from, to int // the column's values are row[from:to]
+	from, to int // row[from:to] holds the column's values, without a kept id
 }
 
 // NewKeys returns a Keys for the schema, or nil if the schema has no key.
@@ -186,7 +191,7 @@ func NewKeys(s *Schema) *Keys {
 	k := &Keys{}
 	for _, name := range names {
 		from, to := s.Place(name)
-		k.columns = append(k.columns, keyColumn{&s.Columns[s.column(name)], from, to})
+		k.columns = append(k.columns, keyColumn{&s.Columns[s.column(name)], from, min(to, from+keyValues)})
 	}
 	return k
 }

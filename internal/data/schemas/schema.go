@@ -120,7 +120,7 @@ type Column struct {
 	// weekday and month are derived in this zone.
 	Zone string `json:"zone,omitempty"`
 	// Keep makes a text column store the original text, so that an external trainer or a text
-	// encoder can use it later.
+	// encoder can use it later. It makes an entity column store its ids beside their hashes.
 	Keep bool `json:"keep,omitempty"`
 	// Encoder is the name or directory of the pretrained encoder that converts a text column to
 	// embeddings. A column with an encoder stores the original text, as if `Keep` were set.
@@ -209,7 +209,7 @@ type Schema struct {
 	// Erasures skip the table. It is not part of a job's schema.
 	NoCustomers bool `json:"noCustomers,omitempty"`
 	// LogPredictions makes a node keep its first prediction for each key, and score it against the
-	// outcome. It requires a key, and is not part of a job's schema.
+	// outcome. It requires a key or totals, and is not part of a job's schema.
 	LogPredictions bool `json:"logPredictions,omitempty"`
 	// ReplaceGroups makes a file replace the stored rows of the groups that it contains, so that
 	// exports may overlap. Dated rows without a group are added only if they are not stored yet. It
@@ -298,7 +298,7 @@ func (s *Schema) Validate() error {
 	if err := s.checkSplitBy(); err != nil {
 		return setting.At("splitBy", fmt.Errorf("schema %s: %w", s.Name, err))
 	}
-	if s.LogPredictions && !s.Keyed() {
+	if s.LogPredictions && !s.Keyed() && !HasTotals(s) {
 		return fmt.Errorf("schema %s: logPredictions requires a key; set key: true on the columns that "+
 			"identify a row, or remove logPredictions", s.Name)
 	}
@@ -418,8 +418,8 @@ func (c *Column) checkFields() error {
 		{c.Length != 0, "length", []Kind{Text, Sequence}},
 		{c.Buckets != 0 || c.Words != 0 || c.Characters != 0 || c.Seed != 0,
 			"buckets, words, characters or seed", []Kind{Text}},
-		{c.Keep || c.Encoder != "" || c.Digest != "" || c.Dim != 0, "keep, encoder, digest or dim",
-			[]Kind{Text}},
+		{c.Keep && !c.Entity || c.Encoder != "" || c.Digest != "" || c.Dim != 0,
+			"keep, encoder, digest or dim", []Kind{Text}},
 		{c.Shape != nil, "shape", []Kind{Image}},
 		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
@@ -536,6 +536,9 @@ func (c *Column) values() int {
 		}
 		return c.Length
 	case Key:
+		if c.Keep {
+			return keyValues + keptIDValues
+		}
 		return keyValues
 	case Image:
 		return (pixelsOf(c.Shape) + imagefile.Packed - 1) / imagefile.Packed

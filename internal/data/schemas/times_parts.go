@@ -93,3 +93,6 @@ func dayNumber(text string) bool {
 }
 
 const minSerialDate = 20_000
+
+// PartAt returns the value that a column with Column.Part has at a time.
+func PartAt(c *Column, t time.Time) float64 { return c.partOf(t) }

@@ -24,8 +24,13 @@ func Comparable(job, older *schemas.Schema) bool {
 }
 
 // HistoryRetimed reports whether both schemas have history features, but differ in what is known
-// when. Features of the same name then have different meanings.
+// when. Features of the same name then have different meanings. So do labels that are summed
+// differently.
 func HistoryRetimed(a, b *schemas.Schema) bool {
+	if schemas.HasTotals(a) != schemas.HasTotals(b) ||
+		schemas.HasTotals(a) && a.History.By[0] != b.History.By[0] {
+		return true
+	}
 	if a.History == nil || b.History == nil {
 		return false
 	}

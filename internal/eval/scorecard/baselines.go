@@ -21,12 +21,14 @@ const (
 	SeasonalNaive
 	// MovingAverage is the first of the moving averages, one for each of history.AverageWindows.
 	MovingAverage
+	// Smoothing is seasonal exponential smoothing.
+	Smoothing = MovingAverage + Baseline(len(history.AverageWindows))
 )
 
 // BaselinesOf returns the number of baselines of a table, or of time series.
 func BaselinesOf(series bool) int {
 	if series {
-		return int(MovingAverage) + len(history.AverageWindows)
+		return int(Smoothing) + 1
 	}
 	return 1
 }
@@ -49,6 +51,8 @@ func (b Baseline) NameOnNode(metric string) string {
 	switch {
 	case b == SeasonalNaive:
 		return "seasonal naive"
+	case b == Smoothing:
+		return "exponential smoothing"
 	case b >= MovingAverage:
 		return "moving average"
 	case metric == "rmse":
@@ -109,7 +113,7 @@ func (s Scorer) baselines(one []float32, series bool) []Predictor {
 	for i := range history.AverageWindows {
 		all = append(all, s.forecaster(constant, func(n *history.Naive) float64 { return n.Means[i] }))
 	}
-	return all
+	return append(all, s.forecaster(constant, func(n *history.Naive) float64 { return n.Smoothed }))
 }
 
 // forecaster returns the predictor of one naive forecast. It uses `other` for a new series.

@@ -24,6 +24,8 @@ type Shape struct {
 	// texts has an entry for each column that stores original text. It maps the column's start
 	// index within a row to its end index.
 	texts map[int]int
+	// keptIDs marks the start index of each entity column that stores its ids.
+	keptIDs map[int]bool
 }
 
 // shapePrefix is the prefix of the names under which a table stores its row layouts. The table
@@ -34,7 +36,7 @@ func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id
 
 // ShapeOf returns the row layout of schema.
 func ShapeOf(schema *schemas.Schema) *Shape {
-	sh := &Shape{Columns: map[string][2]int{}, texts: map[int]int{}}
+	sh := &Shape{Columns: map[string][2]int{}, texts: map[int]int{}, keptIDs: map[int]bool{}}
 	var w canon.Writer
 	for i := range schema.Columns {
 		c, start := &schema.Columns[i], len(sh.Blank)
@@ -50,7 +52,9 @@ func ShapeOf(schema *schemas.Schema) *Shape {
 			sh.Blank = append(sh.Blank, make(schemas.Row, to-from)...)
 			sh.image = [2]int{from, to}
 		case schemas.Key:
-			sh.Blank = append(sh.Blank, math.NaN(), math.NaN())
+			from, to := schema.Place(c.Name)
+			sh.Blank = append(sh.Blank, slices.Repeat(schemas.Row{math.NaN()}, to-from)...)
+			sh.keptIDs[from] = c.Keep
 		default:
 			sh.Blank = append(sh.Blank, math.NaN())
 		}
@@ -80,10 +84,11 @@ func (sh *Shape) widen(from uint64, encoded []byte) (widening, error) {
 	r := canon.NewReader(encoded)
 	for r.More() {
 		column, width := sh.Columns[r.String()], r.Uint()
-		// A column must have the same width in both layouts. The exception is a text column that
+		// A column must have the same width in both layouts. The exception is a column that
 		// has switched from storing hashes to storing the original text. It is wider in the new
 		// layout.
 		_, keepsText := sh.texts[column[0]]
+		keepsText = keepsText || sh.keptIDs[column[0]]
 		if width == 0 || width > uint64(column[1]) || width < uint64(column[1]) && !keepsText {
 			r.Fail("a stored column is not in the schema, or has a different width")
 			break

@@ -33,7 +33,7 @@ func NewDescriber(s *schemas.Schema) *Describer {
 			of = d.all[i].Column
 		}
 		d.Columns, d.ids = append(d.Columns, c.Name), append(d.ids, of)
-		if c.Hashed || c.Kind == schemas.Text && !c.KeepsText() || c.Kind == schemas.Key ||
+		if c.Hashed || c.Kind == schemas.Text && !c.KeepsText() || c.Kind == schemas.Key && !c.Keep ||
 			of != nil && of.Hashed {
 			d.Hashed = append(d.Hashed, c.Name)
 		}
@@ -62,6 +62,8 @@ func (d *Describer) Values(row schemas.Row) map[string]any {
 		case c.Kind == schemas.Image:
 			values[c.Name] = "data:image/png;base64," +
 				imagefile.PackedText(row[c.from:c.to], imagefile.SizeOf(c.Shape))
+		case c.Kind == schemas.Key && schemas.KeptID(row[c.from:c.to]) != "":
+			values[c.Name] = schemas.KeptID(row[c.from:c.to])
 		case c.Kind == schemas.Key && !math.IsNaN(x):
 			values[c.Name] = fmt.Sprintf("%013x%013x", uint64(x), uint64(row[c.from+1]))
 		default:

@@ -1,0 +1,180 @@
+package totals
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Builder sums lines into a Table.
+type Builder struct {
+	t      *Table
+	inputs []extent // the columns that a series takes from its newest line
+	// disagree marks the plans of which two lines of one step have different values.
+	disagree []bool
+}
+
+// NewBuilder returns a builder for lines of the schema s.
+func NewBuilder(s *schemas.Schema, h *schemas.History, c Coverage) *Builder {
+	b := &Builder{t: &Table{Coverage: c, layout: layoutOf(s, h), history: h, byID: map[uint64]*Series{},
+		seasons: &seasonCache{}}, disagree: make([]bool, len(h.Plans))}
+	for range h.Plans {
+		b.t.shopPlans = append(b.t.shopPlans, slices.Repeat([]float64{math.NaN()}, len(c.arrived)))
+	}
+	for _, column := range s.Columns {
+		if column.Feature() || column.Entity && !column.Group {
+			b.inputs = append(b.inputs, extentOf(s, column.Name))
+		}
+	}
+	return b
+}
+
+// Of returns the totals of files that are imported at the given time. The lines have the schema s.
+func Of(s *schemas.Schema, now time.Time, files ...[]schemas.Row) *Table {
+	survey := NewSurvey(s, s.History)
+	for i, lines := range files {
+		for _, line := range lines {
+			survey.Add(string(rune(i)), line, now.Unix(), now.Unix())
+		}
+	}
+	b := NewBuilder(s, s.History, survey.Coverage(now))
+	for _, lines := range files {
+		for _, line := range lines {
+			b.Add(line)
+		}
+	}
+	return b.Table()
+}
+
+// Add adds a line, unless its step is unknown, or it lacks its series or its label.
+func (b *Builder) Add(line schemas.Row) {
+	t := b.t
+	w, dated := t.wall(line[t.time])
+	id, named := t.id(line, 0)
+	step, value := t.stepOf(w), line[t.label]
+	if !dated || !named || math.IsNaN(value) || !t.isKnown(step) || step < t.from {
+		return
+	}
+	s := t.byID[id]
+	if s == nil {
+		s = &Series{id: id, row: slices.Repeat(schemas.Row{math.NaN()}, len(line)),
+			plans: make([]points[float64], len(t.plans))}
+		t.byID[id] = s
+	}
+	b.describe(s, line, w)
+	const maxValue = 1e30 // sums stay finite
+	t.points += s.totals.add(step, float32(min(max(value, -maxValue), maxValue)), sum)
+	for k, place := range t.plans {
+		if place >= 0 && !math.IsNaN(line[place]) {
+			t.points += 2 * s.plans[k].add(step, line[place], first)
+			shop := &t.shopPlans[k][step-t.first]
+			b.disagree[k] = b.disagree[k] || !math.IsNaN(*shop) && *shop != line[place]
+			*shop = line[place]
+		}
+	}
+}
+
+// describe updates the ids and attributes of a series. Of two values, the newer line's wins.
+func (b *Builder) describe(s *Series, line schemas.Row, w wallTime) {
+	for _, e := range b.inputs {
+		// The last value shows whether a kept id is missing.
+		if math.IsNaN(s.row[e.to-1]) || w >= s.newest && !math.IsNaN(line[e.to-1]) {
+			copy(e.of(s.row), e.of(line))
+		}
+	}
+	s.newest = max(s.newest, w)
+}
+
+// Shrink drops the oldest steps, an eighth at a time, until the table fits in the given bytes.
+func (b *Builder) Shrink(bytes int64) {
+	if b.t.Bytes() <= bytes {
+		return
+	}
+	for b.settle(); b.t.Bytes() > bytes/8*7; b.settle() {
+		from := max(b.t.from, b.t.first)
+		b.t.from = from + 1 + (b.t.End()-from)/8
+	}
+}
+
+func (b *Builder) settle() {
+	t := b.t
+	t.points = 0
+	for id, s := range t.byID {
+		t.points += s.totals.settle(t.from, sum)
+		for k := range s.plans {
+			t.points += 2 * s.plans[k].settle(t.from, first)
+		}
+		if len(s.totals) == 0 {
+			delete(t.byID, id)
+		}
+	}
+}
+
+// Table returns the result. The builder must not be used afterwards.
+func (b *Builder) Table() *Table {
+	b.settle()
+	t := b.t
+	for id, s := range t.byID {
+		s.totals = slices.DeleteFunc(s.totals, func(p point[float32]) bool { return p.value == 0 })
+		if len(s.totals) == 0 {
+			delete(t.byID, id)
+		}
+		for _, column := range t.entities[0] {
+			s.Names = append(s.Names, schemas.KeptID(column.of(s.row)))
+		}
+		t.clearNames(s.row)
+	}
+	t.series = slices.SortedFunc(maps.Values(t.byID), func(a, b *Series) int {
+		return cmp.Or(slices.Compare(a.Names, b.Names), cmp.Compare(a.id, b.id))
+	})
+	for k, disagree := range b.disagree {
+		if disagree {
+			t.shopPlans[k] = nil
+		}
+	}
+	t.sumShop()
+	t.sumGroups()
+	t.selectExamples()
+	return t
+}
+
+// sumShop sets the fields that describe the whole shop at each step.
+func (t *Table) sumShop() {
+	selling := make([]int, len(t.arrived))
+	t.shop, t.closed, t.openSteps = make([]float64, len(selling)), make([]bool, len(selling)), nil
+	for _, s := range t.series {
+		for _, p := range s.totals {
+			t.shop[int(p.step)-t.first] += max(float64(p.value), 0)
+			selling[int(p.step)-t.first]++
+		}
+	}
+	// A shop that usually sells ten different items does not sell none by chance.
+	const minBusy = 10
+	sold, open := 0, 0
+	for i, n := range selling {
+		t.closed[i] = n == 0 && open > 0 && sold >= minBusy*open
+		if t.arrived[i] != 0 && !t.closed[i] {
+			sold, open = sold+n, open+1
+		}
+		t.openSteps = append(t.openSteps, open)
+	}
+}
+
+// sumGroups sums the series that share each further entity of History.By.
+func (t *Table) sumGroups() {
+	for k := 1; k < len(t.entities); k++ {
+		groups := map[uint64]*Series{}
+		for _, s := range t.series {
+			id, _ := t.id(s.row, k) // series without a value form one group
+			groups[id] = cmp.Or(groups[id], &Series{})
+			groups[id].totals, s.groups = append(groups[id].totals, s.totals...), append(s.groups, groups[id])
+		}
+		for _, g := range groups {
+			t.points += g.totals.settle(0, sum)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package totals
+
+import (
+	"math"
+	"slices"
+	"sync"
+
+	"choir.example/internal/data/smoothing"
+)
+
+// fit is the smoothing of one series up to an origin.
+type fit struct {
+	smoothing.Model
+	from  int       // the step of y[0]
+	y     []float64 // NaN where the total is unknown, or the shop was closed
+	usual []float64
+}
+
+var spareFits = sync.Pool{New: func() any { return new(fit) }}
+
+// fit smooths a series from its first sale, which must not follow the origin. Totals are raised to
+// `floor`, so that returns do not count as negative demand. Put the result back into spareFits.
+func (t *Table) fit(s *Series, origin int, floor float64) *fit {
+	f := spareFits.Get().(*fit)
+	f.from, f.y = max(origin+1-smoothing.Window(t.season), int(s.totals[0].step)), f.y[:0]
+	for step := f.from; step <= origin; step++ {
+		if t.isKnown(step) && !t.closed[step-t.first] {
+			f.y = append(f.y, 0)
+		} else {
+			f.y = append(f.y, math.NaN())
+		}
+	}
+	for _, p := range s.totals[s.totals.until(f.from-1):s.totals.until(origin)] {
+		f.y[int(p.step)-f.from] = max(float64(p.value), floor)
+	}
+	shop, shift := t.shopSeason(origin), f.from%t.season
+	f.usual = append(append(f.usual[:0], shop[shift:]...), shop[:shift]...)
+	f.Fit(f.y, t.season, f.usual)
+	if math.IsNaN(f.Level) {
+		f.Level, f.Error = 0, 0
+	}
+	return f
+}
+
+// excess returns by how many typical errors the last known steps exceeded the level.
+func (f *fit) excess(steps int) float64 {
+	var sum, factors float64
+	for i := len(f.y) - 1; i >= 0 && steps > 0; i-- {
+		if factor := f.Index[i%len(f.Index)]; !math.IsNaN(f.y[i]) && factor > 0 {
+			sum, factors, steps = sum+f.y[i], factors+factor, steps-1
+		}
+	}
+	return (sum/factors - f.Level) / f.Error
+}
+
+// seasonalExcess is like excess for the same step of the last four seasons, against its forecast.
+func (f *fit) seasonalExcess(step int) float64 {
+	var sum, n float64
+	for i := step - f.from; i >= 0 && n < 4; i -= len(f.Index) {
+		if i < len(f.y) && !math.IsNaN(f.y[i]) {
+			sum, n = sum+f.y[i], n+1
+		}
+	}
+	return (sum/n - f.At(step-f.from)) / f.Error
+}
+
+// seasonCache holds the results of shopSeason by origin.
+type seasonCache struct{ sync.Map }
+
+// shopSeason returns the whole shop's seasonal factors, by step modulo the season, as they were
+// known at an origin. They change once a day.
+func (t *Table) shopSeason(origin int) []float64 {
+	end := origin + 1 - (origin+1)%t.stepsPerDay()
+	if cached, ok := t.seasons.Load(end); ok {
+		return cached.([]float64)
+	}
+	from := max(end-smoothing.Window(t.season), t.first, t.from)
+	var y []float64
+	open := make([]int, t.season)
+	for step := from; step < end; step++ {
+		if !t.isKnown(step) {
+			y = append(y, math.NaN())
+			continue
+		}
+		if y = append(y, t.shop[step-t.first]); !t.closed[step-t.first] {
+			open[step%t.season]++
+		}
+	}
+	var m smoothing.Model
+	m.Fit(y, t.season, nil)
+	index, seasons := make([]float64, t.season), slices.Max(open)
+	for i, factor := range m.Index {
+		// A weekday that is always closed, or never exported, has no sales.
+		if at := (from + i) % t.season; open[at] > 0 || seasons < 3 {
+			index[at] = factor
+		}
+	}
+	t.seasons.Store(end, index)
+	return index
+}

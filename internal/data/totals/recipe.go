@@ -1,0 +1,163 @@
+package totals
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/data/history"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/memo"
+)
+
+// Recipe computes the features of a job's rows. Its tables must have been built with the job's
+// History. It is safe for concurrent use.
+type Recipe struct {
+	layout
+	horizon   int
+	columns   []schemas.Column // the features
+	lead      int              // the offset of the first feature, which is the lead time
+	low, high float64          // the label's range
+	changes   []int            // the plans that have a feature
+	terms     memo.Last[*schemas.Schema, *schemas.Terms]
+}
+
+// NewRecipe returns the recipe for a job's or model's schema, or nil if it has no totals.
+func NewRecipe(job *schemas.Schema) *Recipe {
+	if !schemas.HasTotals(job) || !schemas.HasHistoryColumns(job) {
+		return nil
+	}
+	first := slices.IndexFunc(job.Columns, func(c schemas.Column) bool { return c.FromHistory })
+	r := &Recipe{layout: layoutOf(job, job.History), horizon: Horizon(job.History),
+		columns: job.Columns[first:], lead: extentOf(job, job.Columns[first].Name).from,
+		low: job.LabelColumn().Min, high: job.LabelColumn().Max}
+	for k, name := range job.History.Plans {
+		if schemas.HasPlanChange(&job.Columns[schemas.ColumnIndex(job, name)]) {
+			r.changes = append(r.changes, k)
+		}
+	}
+	return r
+}
+
+// Locate returns a row's series and step. The series is nil if the table has none, or the row no time.
+func (r *Recipe) Locate(t *Table, row schemas.Row) (s *Series, step int) {
+	w, dated := t.wall(row[r.time])
+	if id, named := r.id(row, 0); named && dated {
+		s = t.byID[id]
+	}
+	return s, t.stepOf(w)
+}
+
+// Lead returns the lead time of a row that has its features, in steps.
+func (r *Recipe) Lead(row schemas.Row) int {
+	if !(row[r.lead] >= 1) {
+		return 1
+	}
+	return int(row[r.lead])
+}
+
+// Examples returns all examples of a table, oldest first, with their features.
+func (r *Recipe) Examples(t *Table) (rows []schemas.Row) {
+	for _, b := range t.blocks {
+		t.Examples(b, func(total schemas.Row, _ bool) {
+			row := r.convert(t, total)
+			r.Fill(t, row)
+			rows = append(rows, row)
+		})
+	}
+	return rows
+}
+
+// Row returns a series' row for any step, without features. Its label is NaN if the step is unknown.
+func (r *Recipe) Row(t *Table, s *Series, step int) schemas.Row {
+	total := make(schemas.Row, len(s.row))
+	t.write(total, s, step)
+	return r.convert(t, total)
+}
+
+func (r *Recipe) convert(t *Table, total schemas.Row) schemas.Row {
+	terms := r.terms.Get(t.schema, func() *schemas.Terms { return schemas.NewTerms(t.schema, r.schema) })
+	row := terms.Convert(total)
+	if !math.IsNaN(total[t.label]) {
+		row[r.label] = min(max(total[t.label], r.low), r.high)
+	}
+	return row
+}
+
+// Fill sets the features of an example, for the lead time that its series and step have drawn.
+func (r *Recipe) Fill(t *Table, row schemas.Row) {
+	id, _ := r.id(row, 0)
+	_, step := r.Locate(t, row)
+	r.FillAt(t, row, leadOf(id, step, r.horizon))
+}
+
+// FillAt sets the features of a row from the totals up to `lead` steps before it. They are missing if
+// the series had not sold by then.
+func (r *Recipe) FillAt(t *Table, row schemas.Row, lead int) {
+	s, step := r.Locate(t, row)
+	origin, features := step-lead, append(row[r.lead:r.lead], float64(lead))
+	if s != nil && s.totals.until(origin) > 0 {
+		features = r.appendFeatures(features, t, s, row, origin, step)
+	}
+	for i := range r.columns {
+		if c := &r.columns[i]; i < len(features) && !math.IsNaN(features[i]) {
+			row[r.lead+i] = min(max(features[i], c.Min), c.Max)
+		} else {
+			row[r.lead+i] = math.NaN() // the bits of a computed NaN differ between processors
+		}
+	}
+}
+
+// appendFeatures follows the order of schemas.HistoryColumns.
+func (r *Recipe) appendFeatures(
+	to []float64, t *Table, s *Series, row schemas.Row, origin, step int,
+) []float64 {
+	f := t.fit(s, origin, r.low)
+	defer spareFits.Put(f)
+	idle, _ := t.idle(s, origin)
+	level, spread := f.At(step-f.from), math.Sqrt(f.Index[(step-f.from)%t.season])
+	to = append(to, level, f.Error*spread, f.excess(1), f.excess(7), f.excess(28), f.excess(len(f.y)),
+		f.seasonalExcess(step), math.Abs(f.Level)*spread/f.Error, float64(idle))
+	for _, k := range r.changes {
+		var sum, n float64
+		for at := origin; at > origin-planWindow; at-- {
+			if value := t.plan(s, k, at); !math.IsNaN(value) {
+				sum, n = sum+(row[r.plans[k]]-value), n+1
+			}
+		}
+		to = append(to, sum/n)
+	}
+	for _, group := range s.groups {
+		g := t.fit(group, origin, r.low)
+		to = append(to, g.excess(7), g.excess(28))
+		spareFits.Put(g)
+	}
+	return to
+}
+
+// Naive returns the baselines' forecasts for a row that has its lead time.
+func (r *Recipe) Naive(t *Table, row schemas.Row) history.Naive {
+	n := history.NaiveFrom(nil)
+	s, step := r.Locate(t, row)
+	origin := min(step-r.Lead(row), t.End()-1)
+	if s == nil || s.totals.until(origin) == 0 {
+		return n
+	}
+	f := t.fit(s, origin, r.low)
+	defer spareFits.Put(f)
+	n.Smoothed = f.At(step - f.from)
+	sum, known, at := 0.0, 0, origin
+	for i, window := range history.AverageWindows {
+		for ; known < window && at >= f.from; at-- {
+			if t.isKnown(at) {
+				sum, known = sum+max(t.Total(s, at), r.low), known+1
+			}
+		}
+		n.Means[i] = sum / float64(known)
+	}
+	then := step - (step-origin+t.season-1)/t.season*t.season
+	n.Seasonal, n.HasSeason = max(t.Total(s, then), r.low), t.isKnown(then) && then >= f.from
+	if !n.HasSeason {
+		n.Seasonal = n.Means[slices.Index(history.AverageWindows[:], 7)]
+	}
+	return n
+}

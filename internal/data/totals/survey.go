@@ -1,0 +1,199 @@
+package totals
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Survey finds the steps whose totals are known. Adding a line again changes nothing.
+type Survey struct {
+	calendar
+	place   int
+	days    map[int]*activity
+	imports map[string]map[int]bool // the days of each import's stored lines
+	spans   map[Span]bool           // see Cover
+	arrived int64                   // the latest arrival
+}
+
+// activity describes the lines of one day.
+type activity struct {
+	first, last wallTime
+	arrived     int64 // the earliest arrival
+	between     bool  // whether a line lies between two full hours
+}
+
+// NewSurvey returns an empty survey for lines of the schema s.
+func NewSurvey(s *schemas.Schema, h *schemas.History) *Survey {
+	return &Survey{calendar: newCalendar(s.Zone(), h), place: timePlace(s), days: map[int]*activity{},
+		imports: map[string]map[int]bool{}, spans: map[Span]bool{}}
+}
+
+// Add notes a line of the named import, with the Unix times at which it was first and last stored.
+func (s *Survey) Add(source string, line schemas.Row, firstArrived, arrived int64) {
+	w, ok := s.wall(line[s.place])
+	if !ok {
+		return
+	}
+	a := s.days[w.day()]
+	if a == nil {
+		a = &activity{first: w, arrived: firstArrived}
+		s.days[w.day()] = a
+	}
+	*a = activity{min(a.first, w), max(a.last, w), min(a.arrived, firstArrived),
+		a.between || w%hour != 0}
+	if s.imports[source] == nil {
+		s.imports[source] = map[int]bool{}
+	}
+	s.imports[source][w.day()], s.arrived = true, max(s.arrived, arrived)
+}
+
+// Cover adds the Days of a file. Its stored lines may not show them, because exports overlap.
+func (s *Survey) Cover(spans []Span) {
+	for _, span := range spans {
+		s.spans[span] = true
+	}
+}
+
+// Coverage says which steps are known.
+type Coverage struct {
+	calendar
+	first int
+	// arrived holds the Unix time at which the lines of each step from `first` began to arrive. It is
+	// 0 for an unknown step. The last step is known.
+	arrived []int64
+	offset  wallTime // from the start of a step to its date, as for weekly totals dated on Fridays
+	// unfinished is the last line if it follows the known steps, and future the first line that lies
+	// in the future. Both may be 0.
+	unfinished, future wallTime
+}
+
+// End returns the step after the last known one.
+func (c *Coverage) End() int { return c.first + len(c.arrived) }
+
+// Arrived returns the Unix time at which a step's lines began to arrive, or 0 if it is unknown.
+func (c *Coverage) Arrived(step int) int64 {
+	if step < c.first || step >= c.End() {
+		return 0
+	}
+	return c.arrived[step-c.first]
+}
+
+func (c *Coverage) isKnown(step int) bool { return c.Arrived(step) != 0 }
+
+// Date formats the time of a step.
+func (c *Coverage) Date(step int) string { return c.format(c.start(step) + c.offset) }
+
+// Coverage returns the steps that are known at a time.
+func (s *Survey) Coverage(now time.Time) Coverage {
+	c, days := Coverage{calendar: s.calendar}, slices.Sorted(maps.Keys(s.days))
+	if len(days) == 0 {
+		return c
+	}
+	present, imported := wallOf(now.In(s.clock)), wallOf(time.Unix(s.arrived, 0).In(s.clock))
+	switch n, _ := slices.BinarySearch(days, present.day()+2); { // a day is within a zone's reach
+	case 2*n < len(days): // the clock is wrong
+		present, imported = math.MaxUint32, math.MaxUint32
+	case n < len(days):
+		days, c.future = days[:n], s.days[days[n]].first
+	}
+	first, last := s.days[days[0]].first, s.days[days[len(days)-1]].last
+	c.first = s.stepOf(first)
+	summed := s.isSummed(days)
+	if summed && s.length > day && s.length < 30*day {
+		c.offset = last - s.start(s.stepOf(last))
+	}
+	until, next := s.knownUntil(days, summed, present, imported), 0
+	for step := c.first; s.start(step).day() <= last.day(); step++ {
+		from, to := s.start(step), s.start(step+1)
+		for days[next] < from.day() {
+			next++
+		}
+		// The total of a week has one date, but covers all its days.
+		known := summed && s.length > day && days[next] < to.day() && imported.day() >= to.day()-1
+		c.arrived = append(c.arrived, 0)
+		if known || covers(until, from, to) {
+			c.arrived[step-c.first] = max(s.days[days[next]].arrived, 1)
+		}
+	}
+	for len(c.arrived) > 0 && !c.isKnown(c.End()-1) {
+		c.arrived = c.arrived[:len(c.arrived)-1]
+	}
+	if s.stepOf(last) >= c.End() {
+		c.unfinished = last
+	}
+	return c
+}
+
+func covers(until map[int]wallTime, from, to wallTime) bool {
+	for d := from.day(); d <= (to - 1).day(); d++ {
+		if until[d] < min(to, wallTime(d+1)*day) {
+			return false
+		}
+	}
+	return true
+}
+
+// isSummed reports whether the rows of each step have one time, as totals per step do.
+func (s *Survey) isSummed(days []int) bool {
+	for i, d := range days {
+		a := s.days[d]
+		if s.length < day && a.between || s.length >= day && a.first != a.last ||
+			i > 0 && s.stepOf(s.days[days[i-1]].last) == s.stepOf(a.first) {
+			return false
+		}
+	}
+	return true
+}
+
+// knownUntil returns, for each covered day, the time up to which no line is missing.
+func (s *Survey) knownUntil(days []int, summed bool, present, imported wallTime) map[int]wallTime {
+	until, spans := map[int]wallTime{}, slices.Collect(maps.Keys(s.spans))
+	for _, has := range s.imports {
+		spans = append(spans, spansOf(has)...)
+	}
+	for _, span := range spans {
+		for d := max(span[0], days[0]); d <= min(span[1], days[len(days)-1]); d++ {
+			until[d] = wallTime(d+1) * day
+		}
+	}
+	for i, d := range days {
+		switch last := s.days[d].last; {
+		case until[d+1] != 0:
+		case summed && s.length < day && i == len(days)-1:
+			until[d] = min(s.start(s.stepOf(last)+1), max(imported, last))
+		case !s.isFinished(days[:i+1], present, imported):
+			until[d] = last
+		}
+	}
+	return until
+}
+
+// isFinished reports whether an export that ends on the last of the days has that whole day. With
+// times of day, its last line must not be over an hour earlier than on all of the last twelve such
+// weekdays. Without them, it must have been imported after that day.
+func (s *Survey) isFinished(days []int, present, imported wallTime) bool {
+	const weeks, minWeekdays = 12, 3
+	today := days[len(days)-1]
+	var closings, sameWeekday []wallTime
+	hasTimes := false
+	for i := len(days) - 2; i >= 0 && today-days[i] <= 7*weeks; i-- {
+		a := s.days[days[i]]
+		closings, hasTimes = append(closings, a.last%day), hasTimes || a.first != a.last
+		if (today-days[i])%7 == 0 {
+			sameWeekday = append(sameWeekday, a.last%day)
+		}
+	}
+	if !hasTimes {
+		return imported.day() > today
+	}
+	if len(sameWeekday) >= minWeekdays {
+		closings = sameWeekday
+	}
+	midnight, last := wallTime(today)*day, s.days[today].last%day
+	return last >= slices.Min(closings)-hour &&
+		present >= midnight+min(max(slices.Max(closings), last)+hour, day)
+}
