@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/internal/alerts"
-	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/overview"
@@ -74,12 +73,10 @@ func (n *Node) staleHistory(model string, schema *schemas.Schema) (stale *Alert)
 		return nil
 	}
 	l := n.trainer.Examples.Histories.Lookup(table, schema)
-	_ = l.With(func(x *history.Index) { // an error means damage, which has its own alert
-		if text, fix := l.Stale(x, now, interval); text != "" {
-			stale = &Alert{Code: overview.History, Table: table.Schema().Name, Model: model,
-				Text: "the history of " + model + " is stale: " + text, Fix: fix}
-		}
-	})
+	if text, fix := l.Stale(now, interval); text != "" {
+		stale = &Alert{Code: overview.History, Table: table.Schema().Name, Model: model,
+			Text: "the history of " + model + " is stale: " + text, Fix: fix}
+	}
 	return stale
 }
 

@@ -80,6 +80,9 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, fmt.Errorf("prediction_id is %q; expected the 32 hexadecimal digits from the "+
 			"prediction's response", f.PredictionID)
 	}
+	if m := s.models()[f.Model]; m != nil && sumsOrders(m.model.Schema) {
+		return nil, errLineFeedback(m.model.Schema)
+	}
 	if m := s.models()[f.Model]; m != nil && schemas.IsEventLog(m.model.Schema) {
 		return nil, errEventFeedback(m.model.Schema)
 	}
@@ -100,6 +103,9 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	own := table.Schema()
 	if schemas.IsEventLog(own) {
 		return nil, errEventFeedback(own)
+	}
+	if schemas.HasTotals(m.Schema) && (sumsOrders(m.Schema) || !isKeyedByTime(own)) {
+		return nil, errLineFeedback(own)
 	}
 	examples := s.rowsForStore(p, own)
 	if examples == nil {

@@ -3,6 +3,7 @@ package inference
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
@@ -35,4 +36,21 @@ func checkHistoryKeys(own *schemas.Schema, outcomes []outcome) (warning string, 
 			problem, strings.Join(keys.Columns(), ", "))
 	}
 	return "", nil
+}
+
+// sumsOrders reports whether a model forecasts the totals of customers' orders. Its predictions are
+// not cached: they take no feedback, and an erasure would count them as rows without an owner.
+func sumsOrders(s *schemas.Schema) bool {
+	return schemas.HasTotals(s) && schemas.CustomerColumn(s) != ""
+}
+
+// isKeyedByTime reports whether an imported total would replace the feedback for its step.
+func isKeyedByTime(own *schemas.Schema) bool {
+	return slices.ContainsFunc(own.Columns,
+		func(c schemas.Column) bool { return c.Key && c.Kind == schemas.Time })
+}
+
+func errLineFeedback(s *schemas.Schema) error {
+	return fmt.Errorf("table %s holds order lines, so feedback with a total would count them twice; "+
+		"import the lines, or post them to /v2/tables/%[1]s/rows", s.Name)
 }

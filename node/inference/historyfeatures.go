@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/historycache"
 )
@@ -38,8 +37,12 @@ func (h *historyFeatures) lookup() (*historycache.Lookup, error) {
 }
 
 // prepare updates the index after a change of the table, so that the next request need not wait.
-// That request reports any error.
-func (h *historyFeatures) prepare() { h.complete(nil, time.Time{}) }
+// That request reports any error. Totals wait for a request, because a change may need a whole pass.
+func (h *historyFeatures) prepare() {
+	if h != nil && !schemas.HasTotals(h.schema) {
+		h.complete(nil, time.Time{})
+	}
+}
 
 // complete sets the history features of a request's rows, and returns warnings. A table that cannot
 // be read does not stop predictions.
@@ -49,7 +52,7 @@ func (h *historyFeatures) complete(rows []schemas.Row, now time.Time) (warnings 
 	}
 	l, err := h.lookup()
 	if err == nil {
-		err = l.With(func(x *history.Index) { warnings = l.Complete(x, rows, now) })
+		warnings, err = l.Complete(rows, now)
 	}
 	if err != nil {
 		return []string{"history: the node cannot read its rows; predicted without them; see choir " +

@@ -232,7 +232,9 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	req.warnUnknownParameters(&warnings)
 	answer.warnings = warnings.String()
 	m.historyFeatures.clear(rows)
-	s.recent.add(&p)
+	if !sumsOrders(m.model.Schema) {
+		s.recent.add(&p)
+	}
 	if rows != nil {
 		m.unseen.add(p.at, n, &warnings)
 	}

@@ -33,15 +33,29 @@ func (s *Server) startRecording(m *release, p *prediction, grown *schemas.Schema
 	}
 	b := predictionlog.Batch{Model: m.model.Name, Release: m.version, Schema: m.model.Schema,
 		Table: cmp.Or(grown, table.Schema()), Entries: make([]predictionlog.Entry, len(p.rows))}
-	b.Rows = s.rowsForStore(p, b.Table)
+	for i, row := range p.rows {
+		b.Entries[i] = predictionlog.Entry{At: p.at.Unix(), Inputs: slices.Clone(row)}
+	}
+	if schemas.HasTotals(b.Schema) {
+		m.historyFeatures.recordTotals(&b)
+	} else if b.Table.Keyed() {
+		s.recordRows(&b, m, p, grown)
+	}
 	if b.Rows == nil {
 		return nil
 	}
-	if grown == nil {
-		restoreKeys(&b, p)
+	return &recording{Served: recorder.Served{Batch: b, By: m.model, To: table},
+		scorer: scorecard.Scorer{Stats: m.model.Statistics, Outputs: m.model.Network.Outputs()}}
+}
+
+// recordRows completes a batch whose predictions are for rows of the table.
+func (s *Server) recordRows(b *predictionlog.Batch, m *release, p *prediction, grown *schemas.Schema) {
+	b.Rows = s.rowsForStore(p, b.Table)
+	if b.Rows == nil {
+		return
 	}
-	for i, row := range p.rows {
-		b.Entries[i] = predictionlog.Entry{At: p.at.Unix(), Inputs: slices.Clone(row)}
+	if grown == nil {
+		restoreKeys(b, p)
 	}
 	m.historyFeatures.record(b.Entries)
 	for k := range b.Schema.Columns {
@@ -52,8 +66,19 @@ func (s *Server) startRecording(m *release, p *prediction, grown *schemas.Schema
 			}
 		}
 	}
-	return &recording{Served: recorder.Served{Batch: b, By: m.model, To: table},
-		scorer: scorecard.Scorer{Stats: m.model.Statistics, Outputs: m.model.Network.Outputs()}}
+}
+
+// recordTotals completes a batch of forecasts, unless the table cannot be read.
+func (h *historyFeatures) recordTotals(b *predictionlog.Batch) {
+	l := h.last.Load()
+	t, err := l.Totals()
+	if err != nil {
+		return
+	}
+	b.Rows = make([]schemas.Row, len(b.Entries))
+	for i := range b.Entries {
+		b.Entries[i].Key = predictionlog.Key(l.OfTotals.ForLog(t.Table, b.Entries[i].Inputs))
+	}
 }
 
 // restoreKeys puts back the parts of a key that are new to the table, such as a product or a high

@@ -46,6 +46,8 @@ func (s *Server) routes() []route {
 		{"POST", "/v2/models/{name}/feedback", s.withModel(s.feedback)},
 		{"GET", "/v2/models/{name}/scores", s.withModel(s.describeScoring)},
 		{"POST", "/v2/models/{name}/scores", s.withModel(s.score)},
+		{"GET", "/v2/models/{name}/forecast", s.withModel(s.forecast)},
+		{"POST", "/v2/models/{name}/forecast", s.withModel(s.forecast)},
 		{"POST", "/v2/models/{name}/skew", s.withModel(s.checkSkew)},
 		{"POST", "/v2/tables/{table}/rows", s.handleRows},
 		{"GET", "/v2/tables/{table}/unavailable", s.handleUnavailable},

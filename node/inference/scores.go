@@ -182,7 +182,10 @@ func (s *Server) identify(m *release, rows []schemas.Row, ids scoring.Identifier
 		return prediction{}
 	}
 	own := table.Schema()
-	if !schemas.LogsPredictions(own) {
+	switch {
+	case schemas.HasTotals(m.model.Schema):
+		return prediction{rows: rows, at: s.deps.Now()}
+	case !schemas.LogsPredictions(own) || !own.Keyed():
 		return prediction{}
 	}
 	p := prediction{model: m.outline, rows: slices.Clone(rows), count: len(rows), at: s.deps.Now()}

@@ -19,13 +19,14 @@ import (
 // Its rows conform to Snapshot.Schema. Unlike Store.Rows, it returns history columns as stored,
 // without rebuilding them from earlier rows.
 type Snapshot struct {
-	base  *engine.Snapshot
-	table *table.Table
+	base   *engine.Snapshot
+	table  *table.Table
+	totals *totalsView // nil unless the snapshot is from WithTotals
 }
 
 // Snapshot returns a snapshot of the store's current rows, without reading from disk. The caller
 // must close it; until then, the disk space of replaced rows is not reclaimed.
-func (s *Store) Snapshot() *Snapshot { return &Snapshot{s.table.Snapshot(), s.table} }
+func (s *Store) Snapshot() *Snapshot { return &Snapshot{s.table.Snapshot(), s.table, nil} }
 
 // Close releases the snapshot. It is idempotent.
 func (sn *Snapshot) Close() { sn.base.Close() }
@@ -54,34 +55,73 @@ func (sn *Snapshot) Now() time.Time { return sn.table.Now() }
 
 // Schema returns the schema of the rows, or nil if the store had no schema. Callers must not modify
 // it.
-func (sn *Snapshot) Schema() *schemas.Schema { return sn.base.State().Schema }
+func (sn *Snapshot) Schema() *schemas.Schema {
+	if sn.totals != nil {
+		return sn.totals.Schema()
+	}
+	return sn.base.State().Schema
+}
 
 // Revision returns the value that Store.Revision had when the snapshot was taken.
-func (sn *Snapshot) Revision() uint64 { return sn.base.State().Revision }
+func (sn *Snapshot) Revision() uint64 {
+	if sn.totals != nil {
+		return sn.totals.revision
+	}
+	return sn.base.State().Revision
+}
 
 // Count returns the number of rows in a split.
-func (sn *Snapshot) Count(part Part) int { return sn.base.State().Count(part) }
+func (sn *Snapshot) Count(part Part) int {
+	if sn.totals != nil {
+		return sn.totals.count(part)
+	}
+	return sn.base.State().Count(part)
+}
 
 // Blocks returns the number of blocks. Reading them in order yields the rows in the same order as
 // Store.Rows.
-func (sn *Snapshot) Blocks() int { return len(sn.base.State().Blocks) }
+func (sn *Snapshot) Blocks() int {
+	if sn.totals != nil {
+		return len(sn.totals.Blocks())
+	}
+	return len(sn.base.State().Blocks)
+}
 
 // Version returns the version of block i.
-func (sn *Snapshot) Version(i int) BlockVersion { return sn.block(i).Version() }
+func (sn *Snapshot) Version(i int) BlockVersion {
+	if sn.totals != nil {
+		return engine.DerivedVersion(sn.totals.Blocks()[i].Place, sn.totals.revision)
+	}
+	return sn.block(i).Version()
+}
 
 // CountIn returns the number of rows of block i that are in a split.
-func (sn *Snapshot) CountIn(i int, part Part) int { return sn.block(i).CountIn(part) }
+func (sn *Snapshot) CountIn(i int, part Part) int {
+	if sn.totals != nil {
+		return sn.totals.countIn(i, part)
+	}
+	return sn.block(i).CountIn(part)
+}
 
 // IsFeedback reports whether block i holds rows that were created from the reported outcomes of
 // predictions (see FeedbackID). It is cheap enough to call for every row.
-func (sn *Snapshot) IsFeedback(i int) bool { return sn.base.State().IsFeedback(i) }
+func (sn *Snapshot) IsFeedback(i int) bool { return sn.totals == nil && sn.base.State().IsFeedback(i) }
 
 // Read reads the rows of block i, from all splits. A block has between 0 and 1,024 rows. Like Count,
 // CountIn and Scan, it omits the rows that wait for their outcome; see Meta.Waiting.
-func (sn *Snapshot) Read(i int, into *Batch) error { return sn.base.Read(i, into) }
+func (sn *Snapshot) Read(i int, into *Batch) error {
+	if sn.totals != nil {
+		return sn.ReadWithWaiting(i, into)
+	}
+	return sn.base.Read(i, into)
+}
 
 // ReadWithWaiting is like Read, but includes the rows that wait for their outcome.
 func (sn *Snapshot) ReadWithWaiting(i int, into *Batch) error {
+	if sn.totals != nil {
+		sn.totals.read(i, into)
+		return sn.Err()
+	}
 	return sn.base.ReadWithWaiting(i, into)
 }
 
@@ -92,6 +132,9 @@ func (sn *Snapshot) Waiting() int { return sn.base.State().Waiting() }
 // also has training rows. The test takes a block, and the index of a row that ReadWithWaiting
 // returns. It is nil if there are no such rows.
 func (sn *Snapshot) Straddling() (func(block, row int) bool, error) {
+	if sn.totals != nil {
+		return nil, nil
+	}
 	rows, err := sn.table.Straddling(sn.base)
 	if len(rows) == 0 {
 		return nil, err
@@ -102,7 +145,7 @@ func (sn *Snapshot) Straddling() (func(block, row int) bool, error) {
 // Scan calls the given function for every row, in order, and stops at the first error. The row and
 // its metadata are valid only during that call.
 func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
-	return sn.base.Scan(each)
+	return engine.ScanBlocks(sn.Blocks(), sn.Read, each)
 }
 
 // CheckStableSplit returns ErrUnstableSplit if differentially private jobs cannot use the table.
@@ -111,7 +154,7 @@ func (sn *Snapshot) CheckStableSplit() error { return table.CheckStableSplit(sn.
 // TrainsPrivately reports whether a differentially private job trains on block i. Even if the
 // result is true, the job skips the block's test rows.
 func (sn *Snapshot) TrainsPrivately(i int) bool {
-	return table.TrainsPrivately(sn.base.State(), sn.block(i))
+	return sn.totals == nil && table.TrainsPrivately(sn.base.State(), sn.block(i))
 }
 
 // Unencoded returns the indexes of the blocks whose cached text vectors are missing or outdated for

@@ -71,7 +71,8 @@ type Header struct {
 	Mean []float64
 }
 
-// Batch holds new predictions of one release. The table sets their keys and identities.
+// Batch holds new predictions of one release. The table sets their identities and, except for
+// forecasts of totals, their keys.
 type Batch struct {
 	Model   string
 	Release uint64

@@ -84,6 +84,9 @@ func (c *Coverage) Arrived(step int) int64 {
 
 func (c *Coverage) isKnown(step int) bool { return c.Arrived(step) != 0 }
 
+// Day returns the day on which a step starts, counted from 1970.
+func (c *Coverage) Day(step int) int { return c.start(step).day() }
+
 // Date formats the time of a step.
 func (c *Coverage) Date(step int) string { return c.format(c.start(step) + c.offset) }
 

@@ -42,6 +42,24 @@ type Series struct {
 	groups []*Series // for the further entities
 }
 
+// Schema returns the schema of the lines.
+func (t *Table) Schema() *schemas.Schema { return t.schema }
+
+// HasSeriesOf reports whether a history has the table's series and steps.
+func (t *Table) HasSeriesOf(h *schemas.History) bool {
+	return h.By[0] == t.history.By[0] && newCalendar("", h).length == t.length
+}
+
+// Range returns the smallest and the largest total.
+func (t *Table) Range() (low, high float64) {
+	for _, s := range t.series {
+		for _, p := range s.totals {
+			low, high = min(low, float64(p.value)), max(high, float64(p.value))
+		}
+	}
+	return low, high
+}
+
 // Bytes estimates the table's memory, including spare capacity.
 func (t *Table) Bytes() int64 {
 	return 10*int64(t.points) + int64(len(t.byID))*int64(256+8*t.schema.Values())

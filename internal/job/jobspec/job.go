@@ -74,7 +74,7 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	if err != nil {
 		return j, err
 	}
-	if err := checkEventLog(j.Schema, settings); err != nil {
+	if err := cmp.Or(checkEventLog(j.Schema, settings), checkTotals(j.Schema, settings)); err != nil {
 		return j, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
 	if j.Schema, err = viewOf(spec, *settings, j.Schema); err != nil {
@@ -118,6 +118,15 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 			capability.Compression),
 		capability.Setting("validation", len(spec.Validation) > 0, capability.Native),
 		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
+}
+
+// checkTotals rejects devices, which must contribute each row to at most one sum.
+func checkTotals(s *schemas.Schema, settings *fedavg.Settings) error {
+	if !schemas.HasTotals(s) || settings.Population == "" {
+		return nil
+	}
+	return setting.Errorf("population", " is %.40s, which does not support totals; remove totals "+
+		"from the schema's history", settings.Population)
 }
 
 // checkEventLog rejects other recommenders for an event log, and the protections that must know

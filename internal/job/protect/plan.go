@@ -117,6 +117,9 @@ func withinBudget(p fedavg.Privacy, rounds int) bool {
 // identifies that user. It also applies the checks of histories, groups and delays below. `schema`
 // is nil if the examples are not table rows.
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
+	if schemas.HasTotals(schema) {
+		return checkHistory(p, schema.History)
+	}
 	known := p.User == ""
 	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {
 		if c.Name == p.User && c.Owner && !c.Required {
@@ -146,6 +149,9 @@ func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 func checkHistory(p fedavg.Privacy, h *schemas.History) error {
 	switch {
 	case h == nil || !p.Protects():
+	case h.Totals:
+		return setting.Errorf("privacy", ": differential privacy does not support totals, because one "+
+			"line enters a total and the inputs of many others; use privacy: {updates: masked}")
 	case p.User == "":
 		return setting.Errorf("privacy", ": with history features, one row changes the inputs of "+
 			"others; set user to the owner column and list only that column in history.by, or draft "+

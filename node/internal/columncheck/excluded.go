@@ -50,7 +50,8 @@ func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
 	l.Columns = make([]review.ColumnCount, len(job.Columns))
 	for i, c := range job.Columns {
 		same := func(own schemas.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }
-		if !slices.ContainsFunc(table.Columns, same) {
+		summed := c.Name == job.Label && schemas.HasTotals(job) // the job's range is not for lines
+		if !summed && !slices.ContainsFunc(table.Columns, same) {
 			d := columnMismatch{&l.Columns[i], c.Kind, c.Required || c.Name == job.Label,
 				spanOf(table, c.Name), spanOf(job, c.Name), nil}
 			if c.Open {

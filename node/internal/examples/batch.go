@@ -13,9 +13,9 @@ func (r *Reader) ScoredBatch(rows []schemas.Row, has [][]int32) (scorecard.Batch
 		return b, nil
 	}
 	b.Naive = make([]history.Naive, len(rows))
-	for i, row := range rows { // prediction requests share the index, so hold it only briefly
-		err := r.history.With(func(x *history.Index) { b.Naive[i] = r.history.Naive(x, row) })
-		if err != nil {
+	for i, row := range rows {
+		var err error
+		if b.Naive[i], err = r.naive(row); err != nil {
 			return b, &ReadError{err}
 		}
 	}

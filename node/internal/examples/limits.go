@@ -30,7 +30,7 @@ func (b Budget) DescribeLimits(table *store.Store, historyRows int) (cuts []stri
 	sn := table.Snapshot()
 	defer sn.Close()
 	schema := sn.Schema()
-	if schema == nil {
+	if schema == nil || schemas.HasTotals(schema) { // all lines enter the totals
 		return nil
 	}
 	cut := func(who string, maxRows, n int, rows, why string) {

@@ -40,6 +40,7 @@ type Reader struct {
 	values   int // number of values per row
 	gathers  bool
 	history  *historycache.Lookup // nil without history features
+	totals   historycache.Totals  // empty unless the schema has totals
 	maturity *schemas.Maturity    // of the table's schema; nil if no row can wait
 	maxBytes int64                // memory limit for rows and examples
 	cache    *tableCache
@@ -111,12 +112,15 @@ type exampleSet struct {
 func (p *Pool) reader(table *store.Store, schema *schemas.Schema, room int64) (*Reader, error) {
 	sn := table.Snapshot()
 	r := &Reader{pool: p, table: table, snapshot: sn, maxBytes: room, order: &timeOrder{}}
-	r, err := r.As(schema)
+	err := r.useTotals(schema)
+	if err == nil {
+		r, err = r.As(schema)
+	}
 	if err != nil {
 		sn.Close()
 		return nil, err
 	}
-	r.order.follow(sn)
+	r.order.follow(r.snapshot)
 	return r, nil
 }
 
@@ -143,7 +147,7 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	}
 	other.history = r.pool.Histories.Lookup(r.table, schema)
 	other.maturity = schemas.NewMaturity(r.snapshot.Schema())
-	return other, nil
+	return other, other.findTotals(r)
 }
 
 // Intersect restricts two readers of the same snapshot to the rows that both of their schemas

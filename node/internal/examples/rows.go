@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/node/store"
@@ -265,8 +264,7 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 			s.days.split(row, &s.batch.Meta[i])
 		}
 		if mine && s.usesIndex() {
-			err := s.history.With(func(x *history.Index) { s.history.Fill(x, row) })
-			if err != nil {
+			if err := s.fillHistory(row); err != nil {
 				return &ReadError{err}
 			}
 		}

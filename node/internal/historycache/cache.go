@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 	"choir.example/node/store"
 )
 
@@ -20,6 +22,7 @@ type Cache struct {
 	// MaxBytes limits the memory of all indexes together, unless it is 0. An index that exceeds its
 	// share drops its oldest rows.
 	MaxBytes int64
+	versions atomic.Uint64 // counts the times that totals were summed
 
 	mu      sync.Mutex // guards indexes, and follower.updated
 	indexes map[key]*follower
@@ -37,6 +40,8 @@ const maxIdle = 48 * time.Hour
 // Lookup computes the history features of one job's rows from one table.
 type Lookup struct {
 	*history.Recipe
+	// OfTotals is set if the job has totals. Use it with Lookup.Totals, instead of Recipe and With.
+	OfTotals *totals.Recipe
 
 	cache *Cache
 	job   *schemas.Schema
@@ -56,8 +61,11 @@ func (c *Cache) Lookup(table *store.Store, job *schemas.Schema) *Lookup {
 		job.LabelDelay = own.LabelDelay
 	}
 	h := job.History
-	return &Lookup{history.NewRecipe(job), c, job,
-		key{table, fmt.Sprintf("%q %q %q %q", h.By, h.Number, h.Step, job.Label)}, own}
+	k := key{table, fmt.Sprintf("%q %q %q %q", h.By, h.Number, h.Step, job.Label)}
+	if h.Totals {
+		k.entities += fmt.Sprintf(" %q %q", h.Horizon, h.Plans)
+	}
+	return &Lookup{history.NewRecipe(job), totals.NewRecipe(job), c, job, k, own}
 }
 
 func schemaOf(table *store.Store) *schemas.Schema {

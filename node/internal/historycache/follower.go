@@ -20,8 +20,9 @@ type follower struct {
 	updated time.Time
 	bytes   atomic.Int64
 
-	mu    sync.Mutex // guards the fields below
-	index *history.Index
+	mu     sync.Mutex // guards the fields below
+	index  *history.Index
+	summed *summed // takes the place of the index for a job with totals
 	// snapshot has the indexed rows. It stays open, so that replaced rows can be read and removed.
 	snapshot *store.Snapshot
 	unwatch  func() bool
@@ -153,6 +154,6 @@ func (f *follower) release() {
 
 func (f *follower) discard() {
 	f.release()
-	f.index, f.old, f.new = nil, store.Batch{}, store.Batch{}
+	f.index, f.summed, f.old, f.new = nil, nil, store.Batch{}, store.Batch{}
 	f.bytes.Store(0)
 }

@@ -33,7 +33,7 @@ func (l logResults) recent(now time.Time) []loggedPeriod {
 		func(p loggedPeriod) bool { return now.Sub(p.Known) > laterDays*day })
 }
 
-func totals(all []loggedPeriod) (periods []Period, open, closed int64) {
+func countOutcomes(all []loggedPeriod) (periods []Period, open, closed int64) {
 	for _, p := range all {
 		periods, open, closed = append(periods, p.Period), open+p.Open, closed+p.Closed
 	}
@@ -63,7 +63,7 @@ func (w *Monitor) measureLog(ctx context.Context, g *scorer, rows *examples.Read
 		h.setLog(next)
 		return nil
 	}
-	j := &joinedLog{Log: table.Predictions(), table: table, pause: w.pause(ctx)}
+	j := &joinedLog{Log: table.Predictions(), table: table, totals: rows.Totals(), pause: w.pause(ctx)}
 	err := j.join(name, rows, &w.stateOf(name).arrivals)
 	if err != nil {
 		return err
@@ -79,11 +79,13 @@ func (w *Monitor) measureLog(ctx context.Context, g *scorer, rows *examples.Read
 			next.LastOutcome = last
 		}
 	}
-	_, _, closed := totals(recent)
+	_, _, closed := countOutcomes(recent)
 	next.InUse = closed >= livequality.MinRows &&
 		!h.hasRowsAfter(next.LastOutcome.Add(livequality.RecentDays*day))
 	next.Inputs = h.Log.Inputs
-	if next.InputsDigest != h.Log.InputsDigest {
+	if j.totals != nil { // the log of totals keeps no inputs
+		next.Inputs = inputchange.Result{}
+	} else if next.InputsDigest != h.Log.InputsDigest {
 		var inputs inputchange.Result
 		if inputs, err = w.compareInputs(g, j, recent); err == nil {
 			next.Inputs = inputs

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 	"choir.example/internal/memo"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
@@ -31,6 +32,7 @@ type outcome struct {
 type joinedLog struct {
 	predictionlog.Log
 	table    *store.Snapshot
+	totals   *totals.Table // nil unless the served release forecasts totals
 	pause    func() error
 	periods  []predictionlog.Period
 	damage   error     // of the first unreadable chunk
@@ -81,6 +83,12 @@ func (j *joinedLog) join(model string, rows *examples.Reader, known *blockArriva
 	oldest, err := j.readKeys(model)
 	if err != nil || len(j.outcomes) == 0 {
 		return err
+	}
+	if j.totals != nil {
+		return j.joinTotals()
+	}
+	if !j.table.Schema().Keyed() { // the log has only forecasts of another release
+		return nil
 	}
 	own := *j.table.Schema()
 	own.SplitBy = rows.DatedSchema().SplitBy
@@ -141,7 +149,7 @@ func (j *joinedLog) outcomeOf(key predictionlog.Key) *outcome {
 func (j *joinedLog) schemaOf(p predictionlog.Period) *schemas.Schema {
 	return j.schemas.Get(p.Schema, func() *schemas.Schema {
 		s, err := j.Schema(p)
-		if err != nil || !schemas.NewTerms(j.table.Schema(), s).Related() {
+		if err != nil || !schemas.NewTerms(j.table.Schema(), s).Related() || !j.sumsAlike(s) {
 			return nil
 		}
 		return s

@@ -64,7 +64,7 @@ func (h *history) addLoggedPoint(j *joinedLog, today time.Time) error {
 // outcomes are not typical, so mostly open periods count only if there are no others.
 func (h history) loggedHeadline(now time.Time) *livequality.Headline {
 	of := func(some []loggedPeriod) *livequality.Headline {
-		periods, open, closed := totals(some)
+		periods, open, closed := countOutcomes(some)
 		line := h.worstRecord(periods).Headline
 		if line != nil {
 			line.Logged, line.OpenShare = true, float64(open)/float64(open+closed)

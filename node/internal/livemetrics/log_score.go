@@ -47,6 +47,7 @@ type answerSheet struct {
 	scorecard.Scorer
 	toRelease *schemas.Terms // converts a label
 	series    bool
+	naive     func(*predictionlog.Entry) features.Naive
 	// For a boolean label, these hold all probabilities, sorted, and the rows hold quantiles instead.
 	// The metrics depend only on the order, which a sheet's histograms would lose for close values.
 	shared, served []float64
@@ -77,7 +78,8 @@ func (j *joinedLog) newAnswerSheet(release *schemas.Schema) (*answerSheet, error
 	own := *j.table.Schema()
 	own.Columns = []schemas.Column{*own.LabelColumn()}
 	return &answerSheet{Scorer: s, toRelease: schemas.NewTerms(&own, s.Stats.Schema()),
-		series: scorecard.IsSeries(release), groups: map[int32]int{}, clusters: map[int32]int{}}, nil
+		series: scorecard.IsSeries(release), naive: j.naiveOf(release),
+		groups: map[int32]int{}, clusters: map[int32]int{}}, nil
 }
 
 func (a *answerSheet) add(h *predictionlog.Header, e *predictionlog.Entry, o *outcome) {
@@ -102,7 +104,7 @@ func (a *answerSheet) add(h *predictionlog.Header, e *predictionlog.Entry, o *ou
 	a.batch.Rows = append(a.batch.Rows, row)
 	a.batchClusters = append(a.batchClusters, numberIn(a.clusters, o.cluster))
 	if a.series {
-		a.batch.Naive = append(a.batch.Naive, features.NaiveFrom(e.Naive))
+		a.batch.Naive = append(a.batch.Naive, a.naive(e))
 	}
 	const batchValues = 1 << 14
 	if len(a.batch.Rows)*len(row) >= batchValues {

@@ -27,7 +27,7 @@ func (w *Monitor) logStatus(name string, h history) *LogStatus {
 	if livequality.KindOf(h.Metric) == schemas.ID {
 		return nil
 	}
-	_, open, closed := totals(h.Log.Periods)
+	_, open, closed := countOutcomes(h.Log.Periods)
 	return &LogStatus{h.Log.Enabled, h.Log.InUse, open + closed, open, w.Recorder.Counts(name),
 		h.Log.Inputs}
 }

@@ -65,7 +65,7 @@ func (h history) days() (all []Day) {
 		func(a, b Period) int { return a.Day.Compare(b.Day) })
 	open := map[int64]int64{}
 	if h.Log.InUse {
-		periods, _, _ = totals(h.Log.Periods)
+		periods, _, _ = countOutcomes(h.Log.Periods)
 		for _, p := range h.Log.Periods {
 			open[p.Day.Unix()] += p.Open
 		}

@@ -52,7 +52,11 @@ func (s *Served) keepBelow(bound predictionlog.Key) {
 	keys, entries, rows := schemas.NewKeys(s.Table), s.Entries, s.Rows
 	s.Entries, s.Rows = nil, nil
 	for i, row := range rows {
-		if key, ok := predictionlog.KeyOf(keys, row); !ok || key < bound {
+		key, ok := entries[i].Key, true
+		if !schemas.HasTotals(s.Schema) {
+			key, ok = predictionlog.KeyOf(keys, row)
+		}
+		if !ok || key < bound {
 			s.Entries, s.Rows = append(s.Entries, entries[i]), append(s.Rows, row)
 		}
 	}

@@ -94,6 +94,14 @@ func (w *Trainer) countRows(schema *schemas.Schema, part store.Part) (int, error
 	if err != nil {
 		return 0, err
 	}
+	if schemas.HasTotals(schema) {
+		rows, err := w.Examples.Background(table, schema)
+		if err != nil {
+			return 0, refusalOf(err)
+		}
+		defer rows.Close()
+		return rows.Snapshot().Count(part), nil
+	}
 	n, err := table.CountAs(schema, part)
 	if err != nil {
 		return 0, unreadable(err)

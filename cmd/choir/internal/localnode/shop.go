@@ -78,6 +78,23 @@ func (n Flag) LocalShops() (all []LocalShop, err error) {
 	return all, nil
 }
 
+// ServingShops returns the shops that have neither moved nor left, if there are several shops and no
+// flag has selected one.
+func (n *Flag) ServingShops() (all []LocalShop) {
+	for _, s := range n.selectableShops() {
+		own := Flag{ContextFlag: n.ContextFlag, Node: s.Name}
+		if file, err := own.ReadConfig(); err == nil {
+			if left, _ := node.HasLeft(file.Dir); left != nil && left.Finished {
+				continue
+			}
+		}
+		if own.MovedTo() == "" {
+			all = append(all, LocalShop{own, s.Name, "--node " + s.Name})
+		}
+	}
+	return all
+}
+
 // ChooseNodeFor is like ChooseNode, but for a file that will be imported. There is no default: the
 // file's name must identify the shop, because rows imported at the wrong shop could not be detected
 // later.

@@ -63,6 +63,12 @@ func (b *Batch) resize(rows, width int) {
 	b.width, b.removedKeys = width, b.removedKeys[:0]
 }
 
+// Refill empties a batch, and returns the function that adds computed rows of the given width.
+func Refill(b *Batch, width int) (add func(schemas.Row, Meta)) {
+	b.resize(0, width)
+	return b.add
+}
+
 // add appends a copy of a row.
 func (b *Batch) add(row schemas.Row, m Meta) {
 	b.values, b.Meta = append(b.values, row...), append(b.Meta, m)

@@ -157,6 +157,9 @@ type BlockVersion struct {
 // Version returns the version of the block.
 func (b *Block) Version() BlockVersion { return BlockVersion{b.Place, b.body.id, b.hidden} }
 
+// DerivedVersion returns the version of a block whose rows are computed instead of stored.
+func DerivedVersion(place, revision uint64) BlockVersion { return BlockVersion{place, revision, 0} }
+
 // VersionTag returns a string that changes when the block's rows change, or when different rows are
 // hidden.
 func (b *Block) VersionTag() string {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/totals"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/reasons"
 )
@@ -74,6 +75,9 @@ type ImportRecord struct {
 	Forms SheetFormat `json:"forms,omitzero"`
 	// NewestEvent is the latest plausible time that the import has added to an event log, as stored.
 	NewestEvent float64 `json:"newest_event,omitempty"`
+	// Days lists the days that a file of a table with totals covers, including those whose lines an
+	// earlier import holds.
+	Days []totals.Span `json:"days,omitempty"`
 	ValidationResult
 	ReadSettings
 }
@@ -198,6 +202,16 @@ func (tx *Tx) Imports() []*ImportRecord {
 		}
 	}
 	return append(all, tx.added...)
+}
+
+// ForgetDays makes the imports after r cover only the days of their own rows. Call it before
+// deleting r, whose days would otherwise count as days without sales.
+func (tx *Tx) ForgetDays(r *ImportRecord) {
+	for _, later := range tx.Imports() {
+		if later.Order > r.Order && later.Days != nil {
+			tx.EditImport(later.ID).Days = nil
+		}
+	}
 }
 
 // DropImport removes an import and its rows.

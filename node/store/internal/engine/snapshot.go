@@ -135,17 +135,18 @@ func (sn *Snapshot) ReadWithWaiting(i int, into *Batch) error {
 // Scan calls the given function for every row that Read returns, in order, and stops at the first
 // error.
 func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
-	return sn.scan(sn.Read, each)
+	return ScanBlocks(len(sn.state.Blocks), sn.Read, each)
 }
 
 // ScanWithWaiting is like Scan, but includes the rows that wait for their outcome.
 func (sn *Snapshot) ScanWithWaiting(each func(row schemas.Row, m *Meta) error) error {
-	return sn.scan(sn.ReadWithWaiting, each)
+	return ScanBlocks(len(sn.state.Blocks), sn.ReadWithWaiting, each)
 }
 
-func (sn *Snapshot) scan(read func(int, *Batch) error, each func(schemas.Row, *Meta) error) error {
+// ScanBlocks calls `each` for every row of n blocks.
+func ScanBlocks(n int, read func(int, *Batch) error, each func(schemas.Row, *Meta) error) error {
 	var rows Batch
-	for i := range sn.state.Blocks {
+	for i := range n {
 		if err := read(i, &rows); err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
 	"choir.example/node/store/internal/engine"
@@ -31,6 +32,7 @@ type fileWriter struct {
 
 	clock   *eventClock // nil unless the table is an event log
 	period  *filePeriod // nil unless the table is an event log that merges lines
+	days    *totals.Days
 	blocked blockedRows
 	owners  *table.GroupOwners
 
@@ -65,6 +67,7 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
 	f.file.to.Import.ByPeriod = src.hasDefaultSplit() && tx.SplitsByPeriod()
 	f.owners, f.clock = im.table.NewGroupOwners(tx.Schema()), im.newEventClock()
+	f.days = totals.NewDays(tx.Schema())
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = math.MinInt64 // add raises it to the time of the newest row
 	}
@@ -92,6 +95,7 @@ func (f *fileWriter) close() {
 func (f *fileWriter) add(line int, row schemas.Row) error {
 	f.clock.convert(row)
 	f.period.add(row)
+	f.days.Add(row)
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = report.Newest(report.AsOf, row, f.file.to.Now)
 	}
@@ -126,6 +130,7 @@ func (f *fileWriter) commit(
 ) (Imported, error) {
 	r, done := f.file.to.Import, Imported{Added: f.file.rows, Skipped: skipped}
 	r.Digest, r.Skipped, r.ReadSettings = digest, skipped.Rows, f.src.readSettings()
+	r.Days = f.days.Spans()
 	if r.Sheet != "" {
 		r.Forms = sheetFormatOf(skipped, f.tx.Schema())
 	}

@@ -83,8 +83,8 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 	if len(w.logged.all) >= predictionlog.Capacity {
 		b.Bound = w.logged.largest
 	}
-	all := w.newRequests(b)
-	if err := matchStoredRows(asOf, all); err != nil {
+	all, err := w.requestsOf(b, asOf)
+	if err != nil {
 		return err
 	}
 	b.Header.Identity = identityColumns(own)
@@ -98,7 +98,7 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 			continue
 		case !w.logged.wants(r.Key):
 			continue
-		case len(owners) > 0 && owners.Lacks(r.row) && !r.stored:
+		case len(owners) > 0 && owners.Lacks(r.row) && !r.stored && !schemas.HasTotals(b.Schema):
 			w.counts.NoOwner++
 			continue
 		case w.erased(r.row, &engine.Meta{Arrived: r.At}) || !w.gate.Admit(r.row, forget.Zoneless):
@@ -122,6 +122,22 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 		w.counts.Logged++
 	}
 	return nil
+}
+
+// requestsOf returns the predictions that may be logged. Forecasts of totals bring their own keys,
+// and belong to no row or customer.
+func (w *logWriter) requestsOf(b *predictionlog.Batch, asOf *engine.Snapshot) ([]*request, error) {
+	var all []*request
+	if schemas.HasTotals(b.Schema) {
+		for i := range b.Entries {
+			if e := &b.Entries[i]; e.Key != 0 {
+				all = append(all, &request{Entry: e, row: w.tx.Shape().Blank})
+			}
+		}
+		return all, nil
+	}
+	all = w.newRequests(b)
+	return all, matchStoredRows(asOf, all)
 }
 
 // newRequests returns the requests whose keys the log wants, sorted by key.

@@ -43,6 +43,10 @@ func historyLacking(own, job *schemas.Schema) string {
 		return "the job has history features, but the table's schema has no history; add it with " +
 			"choir data schema --accept"
 	}
+	if job.History.Totals && !own.History.Totals {
+		return "the job forecasts totals, but the table's history has none; add them with choir data " +
+			"schema --accept"
+	}
 	return ""
 }
 

@@ -71,6 +71,7 @@ func (t *Table) Delete(id string) (engine.Import, error) {
 	}
 	tx.Destroy()
 	tx.SetErasure(true)
+	tx.ForgetDays(r)
 	tx.DropImport(r.ID)
 	err = cmp.Or(tx.clearLoggedHistory(), tx.pruneVocabularyIfRoom(context.Background()))
 	if err == nil {

@@ -142,7 +142,7 @@ func (s *predictionClient) send(
 				"started it with choir up, change to that directory")
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, 32<<20))
+	b, err := io.ReadAll(io.LimitReader(resp.Body, 256<<20))
 	if err != nil {
 		return nil, noResponseError(err)
 	}

@@ -34,6 +34,7 @@ type Command struct {
 	Reasons    bool     `help:"Also list the inputs that contributed most to the prediction."`
 	Shared     bool     `help:"Use the federated model, even if the node has a personal model."`
 	NoLog      bool     `help:"Keep the predictions out of the node's prediction log. Use it for what-if rows, because only the first prediction for a key is logged."`
+	Next       *int     `help:"Forecast the next N steps of every item, from the node's newest sales." placeholder:"N"`
 	Items      int      `short:"k" default:"10" help:"Number of items to recommend." group:"Recommendations:"`
 	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`
 	Candidates []string `help:"Recommend only from these items." placeholder:"ITEM" group:"Recommendations:"`
@@ -63,6 +64,10 @@ prediction for each key, and scores it when an import brings the outcome.
 With KEY=VALUE arguments, the command makes one prediction: choir predict purchase pages=12
 weekend=true. Keep the prediction's id for choir feedback. For an image model, pass the path of a
 PNG or JPEG file: choir predict pets cat.jpg.
+
+With --next, a model that was drafted with --horizon forecasts every item: choir predict quantity
+--next 14 > forecast.csv. In a choir up directory, all shops answer unless you add --node. If the
+model has planned inputs, such as a discount, also pass a file with the item, the date and the plans.
 
 A recommender predicts a customer's next purchases for customer=ID, and the items that go with others
 for history="ITEM ITEM". For an event log, pass any of session=ID, customer=ID, search=TERM and
@@ -105,6 +110,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 	}
 	switch at := slices.IndexFunc(c.Values, isRowsFile); {
+	case c.Next != nil:
+		return c.forecast(ctx, t)
 	case at >= 0 && len(c.Values) == 1:
 		return c.scoreFile(ctx, t, c.Values[0])
 	case at >= 0 && !strings.Contains(c.Values[at], "="):
@@ -205,9 +212,9 @@ func (c *Command) modelPath(ctx context.Context, node *predictionClient) string 
 }
 
 // ChooseNode selects the node that makes the prediction. It does nothing for a model file or with
-// --url.
+// --url or --next.
 func (c *Command) ChooseNode(t *cli.Terminal) error {
-	if c.isModelFile() || c.URL != "" {
+	if c.isModelFile() || c.URL != "" || c.Next != nil {
 		return nil
 	}
 	if !slices.ContainsFunc(c.Values, isRowsFile) {

@@ -1,0 +1,193 @@
+package predictcmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
+	"choir.example/internal/predict/scoring"
+	"choir.example/internal/present/names"
+	"choir.example/internal/usererr"
+)
+
+// nodeColumn names the shop in a forecast, or in plans, for several nodes.
+const nodeColumn = "node"
+
+// nodeForecast is one node's reply. The name is empty if only one node was asked.
+type nodeForecast struct {
+	scoring.Forecast
+	node   string
+	schema *schemas.Schema
+}
+
+// forecast implements --next. It writes nothing unless all nodes have replied.
+func (c *Command) forecast(ctx context.Context, t *cli.Terminal) error {
+	switch {
+	case c.isModelFile():
+		return usererr.Usage("--next needs a node, because a model file has no sales",
+			"pass the model's name instead of its file")
+	case len(c.Values) > 1, len(c.Values) == 1 && !isRowsFile(c.Values[0]), c.Reasons:
+		return usererr.Usage("--next forecasts all items, and takes at most one file of plans",
+			"for one item or for --reasons, omit --next and pass the item and the date as KEY=VALUE")
+	}
+	shops := c.ServingShops()
+	if shops == nil || c.URL != "" {
+		shops = []localnode.LocalShop{{Flag: c.Flag}}
+	}
+	if len(shops) > 1 && slices.Contains(c.Values, "-") {
+		return usererr.Usage("standard input can hold the plans of only one node",
+			"pass a file, or add --node NAME")
+	}
+	var all []nodeForecast
+	for _, shop := range shops {
+		own := *c
+		own.Flag = shop.Flag
+		f, err := own.forecastOn(ctx, t, shop.Name)
+		if err != nil && shop.Name != "" {
+			err = fmt.Errorf("node %s: %w", shop.Name, err)
+		}
+		if err != nil {
+			return interruptedError(ctx, err)
+		}
+		all = append(all, f)
+	}
+	return writeForecasts(t.Out, all, c.JSON())
+}
+
+func (c *Command) forecastOn(ctx context.Context, t *cli.Terminal, node string) (nodeForecast, error) {
+	s, err := c.nodeScorer(ctx, t)
+	if err != nil {
+		return nodeForecast{}, err
+	}
+	f, prefix := nodeForecast{node: names.Display(node), schema: s.Schema}, ""
+	if node != "" {
+		prefix = "node " + node + ": "
+	}
+	warn := func(text string) { fmt.Fprintf(t.Err, "warning: %s%s\n", prefix, text) }
+	if err := c.checkForecast(s.Schema); err != nil {
+		return f, err
+	}
+	plans, err := c.readPlans(ctx, t, s, warn)
+	if err != nil {
+		return f, err
+	}
+	path := fmt.Sprintf("%s/forecast?next=%d&log=%t", c.modelPath(ctx, c.node), *c.Next, !c.NoLog)
+	if c.Shared {
+		path += "&answer=shared"
+	}
+	c.node.client.Timeout = 10 * time.Minute // the node may first have to sum its lines
+	reply, err := c.node.send(ctx, http.MethodPost, path, "text/csv", plans)
+	if err != nil {
+		return f, err
+	}
+	if json.Unmarshal(reply, &f.Forecast) != nil || !f.Has(*c.Next) {
+		return f, errors.New("the node's reply does not have a forecast for each step")
+	}
+	for _, text := range f.Warnings {
+		warn(text)
+	}
+	fmt.Fprintf(t.Err, "%sforecast %d series from %s to %s with %s\n", prefix, len(f.Series), f.Steps[0],
+		f.Steps[len(f.Steps)-1], s.source)
+	return f, nil
+}
+
+func (c *Command) checkForecast(s *schemas.Schema) error {
+	if !schemas.HasTotals(s) {
+		return usererr.WithHint(fmt.Errorf("--next needs a model of totals, which %s is not", c.Name),
+			"pass a file of rows instead, or draft a schema with --horizon; see docs/how-to/forecast.md")
+	}
+	switch h := s.History; {
+	case *c.Next < 1 || *c.Next > totals.Horizon(h):
+		return usererr.Usage(fmt.Sprintf("--next is %d; expected 1 to %d steps of %s", *c.Next,
+			totals.Horizon(h), h.Step), "for more steps, raise horizon in the job's schema")
+	case len(h.Plans) > 0 && len(c.Values) == 0:
+		return usererr.Usage("the model needs plans for "+strings.Join(h.Plans, ", "),
+			fmt.Sprintf("pass a file with the columns %s: choir predict %s --next %d plans.csv",
+				strings.Join(totals.PlanColumns(s), ", "), cli.ShellQuote(c.Name), *c.Next))
+	case len(h.Plans) == 0 && len(c.Values) > 0:
+		return usererr.Usage("the model has no planned inputs",
+			"omit the file, or draft the schema with --keep COLUMN")
+	}
+	return nil
+}
+
+// writeForecasts writes one row per node, series and step, as CSV or JSON Lines.
+func writeForecasts(w io.Writer, all []nodeForecast, asJSON bool) error {
+	s := all[0].schema
+	ids := schemas.EntityColumns(s, s.History.By[0])
+	header := append(slices.Clone(ids), totals.TimeColumn(s))
+	free := func(name string) string {
+		for slices.Contains(header, name) {
+			name += "_"
+		}
+		return name
+	}
+	if all[0].node != "" {
+		header = slices.Insert(header, 0, free(nodeColumn))
+	}
+	header = append(header, free("lead"), free("value"), free("window_low"), free("window_high"))
+	out := bufio.NewWriter(w)
+	write := rowWriter(out, header, asJSON)
+	for _, f := range all {
+		for _, series := range f.Series {
+			var start []any
+			if f.node != "" {
+				start = append(start, f.node)
+			}
+			for _, column := range ids {
+				start = append(start, series.ID[column])
+			}
+			for i, step := range f.Steps {
+				write(append(start, step, i+1, numberAt(series.Value, i), numberAt(series.Low, i),
+					numberAt(series.High, i)))
+			}
+		}
+	}
+	if err := out.Flush(); err != nil {
+		return fmt.Errorf("%w: %w", errWrite, err)
+	}
+	return nil
+}
+
+// numberAt returns nil for a model without intervals.
+func numberAt(values []float32, i int) any {
+	if i >= len(values) {
+		return nil
+	}
+	return json.Number(strconv.FormatFloat(float64(values[i]), 'f', -1, 32))
+}
+
+// rowWriter returns a function that writes a row. The buffer's Flush reports any error.
+func rowWriter(out *bufio.Writer, header []string, asJSON bool) func([]any) {
+	if asJSON {
+		lines, object := json.NewEncoder(out), map[string]any{}
+		return func(row []any) {
+			for i, name := range header {
+				object[name] = row[i]
+			}
+			_ = lines.Encode(object)
+		}
+	}
+	table, cells := csv.NewWriter(out), make([]string, len(header)) // it adds no buffer of its own
+	_ = table.Write(header)
+	return func(row []any) {
+		for i, value := range row {
+			cells[i] = fmt.Sprint(cmp.Or[any](value, ""))
+		}
+		_ = table.Write(cells)
+	}
+}

@@ -1,0 +1,88 @@
+package predictcmd
+
+import (
+	"bytes"
+	"context"
+	"encoding/csv"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
+	"choir.example/internal/predict/scoring"
+	"choir.example/internal/present/names"
+	"choir.example/internal/usererr"
+)
+
+// readPlans returns the selected node's rows of the file of plans, as CSV that needs no format
+// options. It returns nil if there is no file.
+func (c *Command) readPlans(
+	ctx context.Context, t *cli.Terminal, s *scorer, warn func(string),
+) ([]byte, error) {
+	if len(c.Values) == 0 {
+		return nil, nil
+	}
+	kind, how, err := c.ReadOptions(c.Format)
+	if err == nil {
+		err = checkPaths(c.Values[0], t.Out)
+	}
+	if err != nil {
+		return nil, err
+	}
+	how.Earlier = rememberedDialect(s.Dialect)
+	file, _, err := openRows(ctx, c.Values[0], &how, s.Schema)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	var body bytes.Buffer
+	out, columns, isOwn := csv.NewWriter(&body), totals.PlanColumns(s.Schema), c.ownPlans(s.Schema)
+	_ = out.Write(columns) // a buffer cannot fail
+	err = scoring.ReadPlans(file, filepath.Base(c.Values[0]), kind, how, s.Schema, warn,
+		func(file *readers.Scoring, row schemas.Row) error {
+			if !isOwn(file) {
+				return nil
+			}
+			return out.Write(planCells(s.Schema, columns, file, row))
+		})
+	out.Flush()
+	if err != nil {
+		return nil, usererr.WithHint(err, rowsHint(err, s.Schema))
+	}
+	return body.Bytes(), nil
+}
+
+func planCells(s *schemas.Schema, columns []string, file *readers.Scoring, row schemas.Row) []string {
+	cells := make([]string, len(columns))
+	for i, name := range columns {
+		from, to := s.Place(name)
+		if c := &s.Columns[schemas.ColumnIndex(s, name)]; c.Kind == schemas.Key || c.Hashed {
+			cells[i] = file.CellText(s, name)
+		} else {
+			cells[i] = schemas.ToText(c, row[from:to])
+		}
+	}
+	return cells
+}
+
+// ownPlans returns a test for the rows that name no other shop, either by its node or by the column
+// that divides a combined file.
+func (c *Command) ownPlans(s *schemas.Schema) func(*readers.Scoring) bool {
+	config, err := c.ReadConfig()
+	if c.URL != "" || err != nil {
+		return func(*readers.Scoring) bool { return true }
+	}
+	own, _ := config.OwnRows() // the node is running, so its configuration is valid
+	return func(file *readers.Scoring) bool {
+		node := file.CellText(s, nodeColumn)
+		if node != "" && schemas.ColumnIndex(s, nodeColumn) < 0 &&
+			!strings.EqualFold(node, names.Display(config.Name)) {
+			return false
+		}
+		return own == nil || file.CellText(s, own.Column) == "" ||
+			slices.Contains(own.Values, file.CellText(s, own.Column))
+	}
+}

@@ -1,0 +1,138 @@
+package totals
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Complete prepares the rows of a prediction request, and returns warnings for the client. It reads
+// the newest totals before each row, and fills in missing attributes and plans. A row without a time
+// is for the next step. A row that brings any feature stays as it is.
+func (r *Recipe) Complete(t *Table, rows []schemas.Row) (warnings []string) {
+	warn := func(text string) {
+		if text != "" && !slices.Contains(warnings, text) {
+			warnings = append(warnings, text)
+		}
+	}
+	for _, row := range rows {
+		if !slices.ContainsFunc(row[r.lead:], isGiven) {
+			r.complete(t, row, warn)
+		} else if slices.ContainsFunc(row[r.lead:][:scaleAt+1], math.IsNaN) {
+			warn("history: the lead, level or scale is missing; send all history features or none")
+		}
+	}
+	if t.from > 0 {
+		warn("history: the totals before " + t.Date(t.from) + " do not fit in the node's memory; raise " +
+			"memory in its configuration")
+	}
+	return warnings
+}
+
+// Positions among the features; see schemas.HistoryColumns.
+const levelAt, scaleAt = 1, 2
+
+func isGiven(x float64) bool { return !math.IsNaN(x) }
+
+func (r *Recipe) complete(t *Table, row schemas.Row, warn func(string)) {
+	if _, dated := t.wall(row[r.time]); !dated && !t.IsEmpty() {
+		warn("history: a row has no time; forecast " + t.Date(t.End()))
+		r.setTime(row, &t.Coverage, t.End())
+	}
+	s, step := r.Locate(t, row)
+	origin, entity := min(step, t.End())-1, r.schema.History.By[0]
+	if s != nil {
+		r.fillInputs(t, s, step, row, warn)
+	}
+	r.FillAt(t, row, step-origin)
+	switch level := row[r.lead+levelAt]; {
+	case !isGiven(level):
+		warn("history: no earlier rows are known for this " + entity + "; predicted without them")
+	case step-origin > r.horizon:
+		warn(fmt.Sprintf("stale history: the model forecasts %s ahead, but %s is known only up to %s; "+
+			"import the newest rows, or train a model with a longer horizon", r.schema.History.Horizon,
+			r.schema.Label, t.Date(origin)))
+	case !t.isActive(s, origin):
+		warn("history: this " + entity + " has long stopped selling")
+	case level >= r.high:
+		warn(fmt.Sprintf("history: recent values of %s exceed the model's max of %v, so the forecast "+
+			"is too low; raise max in the job's schema", r.schema.Label, r.high))
+	}
+}
+
+// fillInputs gives a request the calendar of its step, and the inputs that it lacks.
+func (r *Recipe) fillInputs(t *Table, s *Series, step int, row schemas.Row, warn func(string)) {
+	for _, p := range r.parts {
+		row[p.place] = math.NaN()
+	}
+	for i, value := range r.Row(t, s, step)[:r.lead] {
+		if i == r.label || isGiven(row[i]) || !isGiven(value) {
+			continue
+		}
+		row[i] = value
+		if k := slices.Index(r.plans, i); k >= 0 && step >= t.End() {
+			warn("history: " + r.schema.History.Plans[k] + " is missing; used its usual value")
+		}
+	}
+}
+
+// IsEmpty reports whether no step is known.
+func (c *Coverage) IsEmpty() bool { return len(c.arrived) == 0 }
+
+// Behind returns for how long a step has been over without being known.
+func (c *Coverage) Behind(now time.Time) time.Duration {
+	return time.Duration(wallOf(now.In(c.clock))-c.start(c.End()+1)) * time.Second
+}
+
+// Warnings describes the lines and steps that a forecast of the next steps leaves out.
+func (c *Coverage) Warnings(now time.Time) (all []string) {
+	if c.unfinished != 0 {
+		all = append(all, fmt.Sprintf("the lines end at %s, so their last step counts as unfinished; "+
+			"the forecast starts at %s", c.unfinished.utc().Format("2006-01-02 15:04"), c.Date(c.End())))
+	}
+	if c.future != 0 {
+		all = append(all, "the lines from "+c.format(c.future)+" onwards are in the future, and do not "+
+			"count; check their dates and the node's clock")
+	}
+	unknown, recent := 0, c.arrived[max(len(c.arrived)-28*c.stepsPerDay(), 0):]
+	for _, arrived := range recent {
+		if arrived == 0 {
+			unknown++
+		}
+	}
+	if unknown > 0 {
+		all = append(all, fmt.Sprintf("no import covers %d of the last %d steps, so they are unknown; "+
+			"if the shop was open, import them", unknown, len(recent)))
+	}
+	if c.Behind(now) > 48*time.Hour {
+		all = append(all, "stale history: the totals end at "+c.Date(c.End()-1)+"; import the newest rows")
+	}
+	return all
+}
+
+// ForLog reduces a completed row to what the prediction log keeps, and returns its key: the series,
+// the step and the lead time. The other features summarise lines, so they must not outlive an
+// erasure. The key is 0 unless the row forecasts a known series from the newest totals.
+func (r *Recipe) ForLog(t *Table, row schemas.Row) (key uint64) {
+	s, step := r.Locate(t, row)
+	if s == nil || step-r.Lead(row) != t.End()-1 {
+		return 0
+	}
+	kept := slices.Clone(row)
+	clear(row) // the log stores runs of zeros compactly
+	row[r.time], row[r.lead] = kept[r.time], kept[r.lead]
+	for _, column := range r.entities[0] {
+		row[column.from] = kept[column.from]
+	}
+	return mix(mix(s.id, uint64(step)), mix(uint64(t.length), uint64(r.Lead(row))))
+}
+
+// Outcome returns the total for a row, or NaN if its step is unknown. Like the label of an example,
+// it is at least the label's minimum.
+func (r *Recipe) Outcome(t *Table, row schemas.Row) (total float64, step int) {
+	s, step := r.Locate(t, row)
+	return max(t.Total(s, step), r.low), step
+}

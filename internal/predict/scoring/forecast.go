@@ -1,0 +1,42 @@
+package scoring
+
+import "slices"
+
+// Forecast is a node's reply to /v2/models/NAME/forecast. Clients depend on its JSON encoding.
+type Forecast struct {
+	Model   string   `json:"model_name"`
+	Version string   `json:"model_version"`
+	Answer  string   `json:"answer"` // "shared" or "personal"
+	Steps   []string `json:"steps"`  // their dates, in the shop's time zone
+	Series  []Series `json:"series"`
+
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Series holds one item's forecasts, parallel to Forecast.Steps.
+type Series struct {
+	ID    map[string]string `json:"id"` // by column
+	Value []float32         `json:"value"`
+	// Low and High are the prediction intervals. They are empty if the job has no quantiles.
+	Low  []float32 `json:"window_low,omitempty"`
+	High []float32 `json:"window_high,omitempty"`
+}
+
+// Add appends one row of a regression's predictions.
+func (s *Series) Add(a Predictions, row int) {
+	for _, t := range a.Outputs {
+		switch t.Name {
+		case "value":
+			s.Value = append(s.Value, float32(t.Numbers[row]))
+		case "window":
+			s.Low = append(s.Low, float32(t.Numbers[2*row]))
+			s.High = append(s.High, float32(t.Numbers[2*row+1]))
+		}
+	}
+}
+
+// Has reports whether each series has a value for each of n steps.
+func (f *Forecast) Has(n int) bool {
+	return len(f.Steps) == n &&
+		!slices.ContainsFunc(f.Series, func(s Series) bool { return len(s.Value) != n })
+}

@@ -1,0 +1,45 @@
+package scoring
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
+)
+
+// ReadPlans reads a file of plans into rows of a release's schema. It must have all of
+// totals.PlanColumns, so that a misspelt name does not pass as a missing value.
+func ReadPlans(
+	r io.Reader, name string, kind readers.Format, how readers.CSV, release *schemas.Schema,
+	warn func(string), each func(*readers.Scoring, schemas.Row) error,
+) error {
+	s, wanted := *release, totals.PlanColumns(release)
+	s.Columns = slices.Clone(s.Columns)
+	for i := range s.Columns {
+		s.Columns[i].Required = false
+	}
+	warned := map[string]bool{}
+	file := &readers.Scoring{Unknown: func(column, why, taken string) {
+		if !warned[column] && slices.Contains(wanted, column) {
+			warned[column] = true
+			warn(fmt.Sprintf("%s: column %s: %s; %s", name, column, why, taken))
+		}
+	}}
+	how.AsIs, how.Unlabelled = true, true
+	skipped, err := kind.ReadForScoring(r, name, &s, how, file,
+		func(_ int, row schemas.Row) error { return each(file, row) })
+	for _, text := range slices.Concat(skipped.Warnings, skipped.Doubts) {
+		warn(text)
+	}
+	for _, column := range skipped.Absent {
+		if err == nil && slices.Contains(wanted, column) {
+			err = fmt.Errorf("%s has no column %s; plans need the columns %s, although cells may be empty",
+				name, column, strings.Join(wanted, ", "))
+		}
+	}
+	return err
+}

@@ -1,0 +1,210 @@
+package inference
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
+	"choir.example/internal/predict/scoring"
+	"choir.example/internal/present/format"
+)
+
+// forecast handles GET and POST /v2/models/NAME/forecast. Like the scoring of a file, it yields to
+// online predictions. It needs the token, because it lists the ids of the table's series.
+func (s *Server) forecast(w http.ResponseWriter, r *http.Request, m *release) {
+	if !s.token.authorizes(r) {
+		s.fail(w, r, newRequestError(failedToken, errToken))
+		return
+	}
+	reply, err := s.forecastExclusive(w, r, m)
+	switch {
+	case errors.Is(err, errNoTotals):
+		ReplyError(w, http.StatusConflict, err)
+	case err != nil:
+		s.fail(w, r, err)
+	default:
+		Reply(w, http.StatusOK, reply)
+	}
+}
+
+var errNoTotals = errors.New("the node has no finished step with sales to forecast from; import " +
+	"the order lines into a table with the job's schema")
+
+// forecaster answers one request.
+type forecaster struct {
+	*Server
+	release        *release
+	steps          int
+	shared, logged bool
+	recipe         *totals.Recipe
+	table          *totals.Table
+	grid           *totals.Grid
+	reply          scoring.Forecast
+}
+
+func (s *Server) forecastExclusive(
+	w http.ResponseWriter, r *http.Request, m *release,
+) (*scoring.Forecast, error) {
+	f := &forecaster{Server: s, release: m}
+	if err := f.readQuery(r.URL.Query()); err != nil {
+		return nil, newRequestError(failedInputs, err)
+	}
+	s.scoring.Lock()
+	defer s.scoring.Unlock()
+	l, err := m.historyFeatures.lookup()
+	if err != nil {
+		return nil, err
+	}
+	t, err := l.Totals()
+	if err != nil {
+		return nil, err
+	}
+	active := t.Active(t.End() - 1)
+	if len(active) == 0 {
+		return nil, errNoTotals
+	}
+	f.recipe, f.table, f.grid = l.OfTotals, t.Table, l.OfTotals.NewGrid(t.Table, f.steps)
+	err = s.readBody(w, r, func(body []byte) error {
+		return newRequestError(failedInputs, f.readPlans(body))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &f.reply, f.run(r.Context(), active)
+}
+
+func (f *forecaster) readQuery(query url.Values) error {
+	m := f.release.model
+	if !schemas.HasTotals(m.Schema) {
+		return fmt.Errorf("model %s does not forecast totals; draft its schema with --horizon", m.Name)
+	}
+	horizon := totals.Horizon(m.Schema.History)
+	f.steps, f.logged = horizon, true
+	for name := range query {
+		switch value := query.Get(name); {
+		case name == "next":
+			f.steps, _ = strconv.Atoi(value)
+		case name == answerParameter && (value == sharedAnswer || value == personalAnswer):
+			f.shared = value == sharedAnswer
+		case name == logParameter && (value == "true" || value == "false"):
+			f.logged = value == "true"
+		default:
+			return fmt.Errorf("query: %.40q is %.40q; expected next=N, answer=shared or log=false", name,
+				value)
+		}
+	}
+	if f.steps < 1 || f.steps > horizon {
+		return fmt.Errorf("next is %.40q; expected 1 to %d steps, the model's horizon", query.Get("next"),
+			horizon)
+	}
+	return nil
+}
+
+// readPlans reads a body of CSV or JSON rows.
+func (f *forecaster) readPlans(body []byte) error {
+	m := f.release.model
+	plans := m.Schema.History.Plans
+	switch empty := len(bytes.TrimSpace(body)) == 0; {
+	case empty && len(plans) > 0:
+		return fmt.Errorf("model %s needs plans; post rows with the columns %s", m.Name,
+			strings.Join(totals.PlanColumns(m.Schema), ", "))
+	case empty:
+		return nil
+	case len(plans) == 0:
+		return fmt.Errorf("model %s has no planned inputs; send no body, and set the steps with ?next=N",
+			m.Name)
+	}
+	src, err := sourceOf("", body)
+	if err != nil {
+		return err
+	}
+	return scoring.ReadPlans(bytes.NewReader(body), "plans", readers.Format(src.Format), src.CSV,
+		scoring.WithTableOptions(m.Schema, f.table.Schema()), func(text string) { f.warn(text) },
+		func(_ *readers.Scoring, row schemas.Row) error { return f.grid.Plan(row) })
+}
+
+func (f *forecaster) warn(texts ...string) {
+	for _, text := range texts {
+		if !slices.Contains(f.reply.Warnings, text) {
+			f.reply.Warnings = append(f.reply.Warnings, text)
+		}
+	}
+}
+
+// run fills in the reply, a few series at a time.
+func (f *forecaster) run(ctx context.Context, active []*totals.Series) error {
+	m := f.release
+	defer f.batches.acquire(m.cost.workspace + int64(scoring.StepRows(m.model))*m.cost.row)()
+	scorer := scoring.Scorer{Model: m.model, Release: m.predictor, Pause: f.Pauser()}
+	f.reply.Model, f.reply.Version, f.reply.Answer = m.model.Name, fmt.Sprint(m.version), sharedAnswer
+	if adjust, _ := f.personalModel(m); adjust != nil && !f.shared {
+		scorer.Adjust, f.reply.Answer = adjust, personalAnswer
+	}
+	for i := range f.steps {
+		f.reply.Steps = append(f.reply.Steps, f.table.Date(f.table.End()+i))
+	}
+	f.warn(f.table.Warnings(f.deps.Now())...)
+	all := len(active)
+	active = slices.DeleteFunc(active, func(s *totals.Series) bool { return slices.Contains(s.Names, "") })
+	if len(active) < all {
+		f.warn("left out " + format.Count(all-len(active), "item") + " whose ids the table has only as " +
+			"hashes; import their rows again")
+	}
+	f.reply.Series = make([]scoring.Series, 0, len(active))
+	for some := range slices.Chunk(active, max(scoring.MaxBatchRows(m.model.Schema)/f.steps, 1)) {
+		if err := cmp.Or(ctx.Err(), f.add(scorer, some)); err != nil {
+			return err
+		}
+	}
+	f.warn(f.grid.Warnings()...)
+	if f.deps.Recorder != nil {
+		f.deps.Recorder.TryFlush()
+		f.deps.Recorder.EndFile(m.model.Name)
+	}
+	f.deps.Metrics.predictions.WithLabelValues(m.model.Name).Add(float64(len(active) * f.steps))
+	return nil
+}
+
+func (f *forecaster) add(scorer scoring.Scorer, some []*totals.Series) error {
+	var rows []schemas.Row
+	for _, s := range some {
+		rows = append(rows, f.grid.Rows(s)...)
+	}
+	f.warn(f.recipe.Complete(f.table, rows)...)
+	var logged *recording
+	if f.logged {
+		logged = f.startRecording(f.release, &prediction{rows: rows, at: f.deps.Now()}, nil)
+	}
+	if logged != nil {
+		scorer.Adjust = logged.adjustRows(scorer.Adjust)
+	}
+	a, err := scorer.Score(scoring.Request{}, rows, nil)
+	if err != nil {
+		return err
+	}
+	if logged != nil {
+		f.deps.Recorder.AddFromFile(&logged.Served)
+	}
+	schema := f.release.model.Schema
+	for i, s := range some {
+		one := scoring.Series{ID: map[string]string{}}
+		for k, column := range schemas.EntityColumns(schema, schema.History.By[0]) {
+			one.ID[column] = s.Names[k]
+		}
+		for step := range f.steps {
+			one.Add(a, i*f.steps+step)
+		}
+		f.reply.Series = append(f.reply.Series, one)
+	}
+	return nil
+}

@@ -1,0 +1,38 @@
+package historycache
+
+import (
+	"time"
+
+	"choir.example/internal/data/history"
+	"choir.example/internal/data/schemas"
+)
+
+// Complete sets the history features of a request's rows, and returns warnings for the client.
+func (l *Lookup) Complete(rows []schemas.Row, now time.Time) (warnings []string, err error) {
+	if l.OfTotals == nil {
+		err = l.With(func(x *history.Index) { warnings = l.Recipe.Complete(x, rows, now) })
+		return warnings, err
+	}
+	t, err := l.Totals()
+	if err != nil {
+		return nil, err
+	}
+	return l.OfTotals.Complete(t.Table, rows), nil
+}
+
+// Stale describes, for the node's owner, the rows that the table lacks; see history.Recipe.Stale.
+// It ignores an unreadable table, which has an alert of its own.
+func (l *Lookup) Stale(now time.Time, interval time.Duration) (text, fix string) {
+	if l.OfTotals == nil {
+		_ = l.With(func(x *history.Index) { text, fix = l.Recipe.Stale(x, now, interval) })
+		return text, fix
+	}
+	if interval == 0 {
+		return "", ""
+	}
+	const longWeekend = 4 * 24 * time.Hour
+	if t, err := l.Totals(); err == nil && !t.IsEmpty() && t.Behind(now) > interval+longWeekend {
+		return "its totals end at " + t.Date(t.End()-1), "import the newest rows, for whole steps"
+	}
+	return "", ""
+}

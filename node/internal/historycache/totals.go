@@ -1,0 +1,131 @@
+package historycache
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
+	"choir.example/node/store"
+)
+
+// Totals is the totals of a table's lines at one time.
+type Totals struct {
+	*totals.Table
+	Version uint64 // changes with the examples
+}
+
+// summed is a follower's state for a job with totals.
+type summed struct {
+	Totals
+	survey  *totals.Survey
+	checked time.Time // when the coverage was last computed
+	// digests holds each block's sum of totals.Table.Digest, and digest their sum.
+	digests map[store.BlockVersion]uint64
+	digest  uint64
+}
+
+// Totals returns the totals of the table's current lines. The job must have totals. Callers must
+// drop the result when rows are erased.
+func (l *Lookup) Totals() (Totals, error) {
+	if !schemas.HasTotals(l.own) { // only a table's owner can allow them
+		return Totals{Table: totals.Of(l.job, time.Time{})}, nil
+	}
+	f := l.cache.follower(l.key)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for f.err == nil || f.failed != f.table.Revision() {
+		next := f.table.Snapshot()
+		err := f.updateTotals(next, l.job.History)
+		if err == nil {
+			f.hold(next)
+			next.Close() // only its revision and its erasures are needed from now on
+			return f.summed.Totals, nil
+		}
+		next.Close()
+		f.discard()
+		if !errors.Is(err, store.ErrErased) {
+			f.err, f.failed = err, next.Revision()
+		}
+	}
+	return Totals{}, fmt.Errorf("sum the lines of table %s: %w", l.job.Name, f.err)
+}
+
+// updateTotals sums all lines again, unless only those of unknown steps have changed. A shop that
+// posts today's lines one by one therefore costs one pass a day.
+func (f *follower) updateTotals(next *store.Snapshot, h *schemas.History) error {
+	s, now := f.summed, next.Now()
+	if s == nil || f.snapshot.Err() != nil || s.Schema() != next.Schema() {
+		return f.sum(next, h)
+	}
+	if f.snapshot.Revision() == next.Revision() && now.Sub(s.checked).Abs() < time.Minute {
+		return nil
+	}
+	digests, digest := map[store.BlockVersion]uint64{}, uint64(0)
+	for block := range next.Blocks() {
+		own, unchanged := s.digests[next.Version(block)]
+		if !unchanged {
+			if err := f.surveyBlock(s.survey, next, block); err != nil {
+				return err
+			}
+			own = digestOf(&f.new, s.Digest)
+		}
+		digests[next.Version(block)], digest = own, digest+own
+	}
+	same := s.With(s.survey.Coverage(now))
+	if same == nil || digest != s.digest {
+		return f.sum(next, h)
+	}
+	s.Table, s.digests, s.checked = same, digests, now
+	return nil
+}
+
+// sum reads all lines twice: to find the known steps, and to add them up.
+func (f *follower) sum(sn *store.Snapshot, h *schemas.History) error {
+	f.discard()
+	s := &summed{survey: totals.NewSurvey(sn.Schema(), h), checked: sn.Now(),
+		digests: map[store.BlockVersion]uint64{}}
+	for block := range sn.Blocks() {
+		if err := f.surveyBlock(s.survey, sn, block); err != nil {
+			return err
+		}
+	}
+	b := totals.NewBuilder(sn.Schema(), h, s.survey.Coverage(s.checked))
+	maxBytes := f.cache.share(f, s.checked) / 2 // a running round may still hold the previous totals
+	for block := range sn.Blocks() {
+		if err := sn.Read(block, &f.new); err != nil {
+			return err
+		}
+		for i := range f.new.Len() {
+			b.Add(f.new.Row(i))
+		}
+		b.Shrink(maxBytes)
+		own := digestOf(&f.new, b.Digest)
+		s.digests[sn.Version(block)], s.digest = own, s.digest+own
+	}
+	s.Totals, f.summed = Totals{b.Table(), f.cache.versions.Add(1)}, s
+	f.bytes.Store(s.Bytes())
+	return nil
+}
+
+// surveyBlock reads a block into f.new, and adds it to the survey. Feedback covers no day, because
+// one item's outcome does not mean that the others sold nothing.
+func (f *follower) surveyBlock(s *totals.Survey, sn *store.Snapshot, block int) error {
+	if err := sn.Read(block, &f.new); err != nil || sn.IsFeedback(block) {
+		return err
+	}
+	source, days := sn.Source(block)
+	s.Cover(days)
+	for i, m := range f.new.Meta {
+		s.Add(source, f.new.Row(i), m.FirstSeen, m.Arrived)
+	}
+	return nil
+}
+
+func digestOf(lines *store.Batch, digest func(schemas.Row) uint64) (sum uint64) {
+	for i := range lines.Len() {
+		sum += digest(lines.Row(i))
+	}
+	return sum
+}

@@ -1,0 +1,58 @@
+package store
+
+import (
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
+	"choir.example/node/store/internal/engine"
+)
+
+// totalsView replaces a snapshot's rows with the examples of its totals.
+type totalsView struct {
+	*totals.Table
+	revision  uint64
+	low, high float64 // of the label
+}
+
+// WithTotals returns a snapshot whose rows are the examples of t, which must be at least as new as
+// sn. Their labels are clamped to the given column's range. `version` must change with the examples.
+// The result shares erasures, the prediction log and Close with sn.
+func (sn *Snapshot) WithTotals(t *totals.Table, version uint64, label *schemas.Column) *Snapshot {
+	const derived = 1 << 63 // keeps the revision and the versions apart from those of stored rows
+	return &Snapshot{sn.base, sn.table, &totalsView{t, derived | version, label.Min, label.Max}}
+}
+
+// Source returns the id of the import that holds the stored block i, and the days that it covers.
+func (sn *Snapshot) Source(i int) (id string, days []totals.Span) {
+	r := sn.base.State().Import(sn.block(i).ImportID)
+	return r.ID, r.Days
+}
+
+func (v *totalsView) countIn(i int, part Part) int {
+	switch b := v.Blocks()[i]; part {
+	case Train:
+		return b.Rows - b.Validation
+	case Validation:
+		return b.Validation
+	}
+	return 0
+}
+
+func (v *totalsView) count(part Part) (n int) {
+	for i := range v.Blocks() {
+		n += v.countIn(i, part)
+	}
+	return n
+}
+
+func (v *totalsView) read(i int, into *Batch) {
+	b, label := v.Blocks()[i], v.Schema().LabelPlace()
+	add := engine.Refill(into, v.Schema().Values())
+	v.Examples(b, func(row schemas.Row, validation bool) {
+		m := Meta{Part: Train, Arrived: v.Arrived(b.Step), FirstSeen: v.Arrived(b.Step)}
+		if validation {
+			m.Part = Validation
+		}
+		row[label] = min(max(row[label], v.low), v.high)
+		add(row, m)
+	})
+}
