@@ -1,6 +1,6 @@
 """Measures two-week forecasts on real nodes, from raw exports and without settings, beside statsforecast.
 
-    pip install pandas statsforecast
+    pip install pandas scikit-learn statsforecast
     python3 bench/forecast.py ./choir fresh-retail sales.csv.gz
     python3 bench/forecast.py ./choir online-retail purchases.csv.gz
 
