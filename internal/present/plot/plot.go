@@ -171,10 +171,14 @@ func (c Chart) SVG() string {
 			tickLabel(v, step))
 	}
 	xStep := max(niceStep(xHigh-xLow), 1)
+	layout := "2 Jan"
+	if xHigh-xLow > 400 { // days; without the year, dates would repeat
+		layout = "Jan 2006"
+	}
 	for _, v := range ticks(math.Ceil(xLow/xStep)*xStep, xHigh, xStep) {
 		at, text := x.at(v), tickLabel(v, xStep)
 		if c.Days {
-			at, text = min(at, width-dateWidth/2), time.Unix(int64(v)*24*3600, 0).UTC().Format("2 Jan")
+			at, text = min(at, width-dateWidth/2), time.Unix(int64(v)*24*3600, 0).UTC().Format(layout)
 		}
 		fmt.Fprintf(&b, `<text x="%.1f" y="%g" text-anchor="middle">%s</text>`, at, height-bottom+18,
 			text)

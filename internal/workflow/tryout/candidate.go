@@ -32,6 +32,9 @@ func candidates(d *dataset.Dataset) []candidate {
 		trees.job.Architecture.Name = model.TreesName
 		all = append(all, trees)
 	}
+	if schemas.HasTotals(d.Schema) { // only trees learn a correction to the smoothed forecast
+		all = all[len(all)-1:]
+	}
 	if d.LabelKind() == schemas.Numeric {
 		for i := range all {
 			all[i].job.Quantiles = []float64{.1, .9}

@@ -30,12 +30,13 @@ type fleet struct {
 	evaluated []node // nodes with both training and test rows
 	testSplit Split
 	series    *Series // nil if the rows are not time series
+	totals    *Totals // nil unless the rows are totals of lines
 	groups    []Group
 	immature  int // number of labelled rows that are left out because of the label delay
 
 	// If one shop's rows were divided at random, `whole` has the same rows on a single node.
 	whole   *fleet
-	oneShop bool // this fleet is the `whole` of another
+	oneShop bool // all of one shop's rows are on a single node
 }
 
 // deployed returns the fleet that choir up would start.
@@ -62,6 +63,9 @@ type shard struct {
 // loadFleet reads the rows, assigns them to nodes, and splits each node's rows into training,
 // validation and test rows.
 func loadFleet(c Config) (*fleet, error) {
+	if schemas.HasTotals(c.Schema) {
+		return loadTotals(c)
+	}
 	all, err := c.readRecords()
 	if err != nil {
 		return nil, err

@@ -67,7 +67,8 @@ func (f *fleet) forecast(schema *schemas.Schema, all []*record) {
 	}
 }
 
-// addBaselines adds the best moving average and the seasonal naive forecast to the comparison.
+// addBaselines adds the best moving average, the seasonal naive forecast and exponential smoothing
+// to the comparison.
 func (f *fleet) addBaselines(t task.Task, perNode [][]scorecard.Scores, best scorecard.Baseline) {
 	var averages [][]scorecard.Scores
 	for _, all := range perNode {
@@ -82,7 +83,8 @@ func (f *fleet) addBaselines(t task.Task, perNode [][]scorecard.Scores, best sco
 	if slices.ContainsFunc(f.evaluated, hasSeason) {
 		shown = append(shown, scorecard.SeasonalNaive)
 	}
-	for _, b := range shown {
+	f.series.shown = append(shown, scorecard.Smoothing)
+	for _, b := range f.series.shown {
 		f.addForecast(b.Name(t.Figures()[0].Key), scorecard.Combine(t, b.Of(perNode)...))
 	}
 }

@@ -133,6 +133,9 @@ func addCategory(s *schemas.Schema, rows []schemas.Row, hashed string) {
 // compareHistory trains the best model again without the history features, and sets r.History.
 func (r *Result) compareHistory(ctx context.Context, c Config, f *fleet) error {
 	r.History = &History{History: *c.Schema.History}
+	if c.Schema.History.Totals { // these cannot be forecast without their history
+		return nil
+	}
 	plain, one := f.withoutHistory(), r.BestModel.candidate
 	if plain.data.Schema.Features() == 0 {
 		return nil

@@ -38,7 +38,7 @@ func (r *Result) WriteHTML(w io.Writer) error {
 		}
 		charts = append(charts, c)
 	}
-	return page.Write(w, map[string]any{"R": r, "Charts": charts,
+	return page.Write(w, map[string]any{"R": r, "Charts": charts, "Largest": r.largestSeries,
 		"Gains": r.gainsChart(), "Columns": r.columnsChart(), "Slices": r.slicesChart()})
 }
 

@@ -40,17 +40,17 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 		rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
 		samples[i] = rows[:min(len(rows), 2+int(share*float64(len(rows))))]
 	}
-	shuffled := func(from, to int) Metrics {
+	shuffled := func(places []int) Metrics {
 		var perNode []scorecard.Scores
 		for i, rows := range samples {
-			batch := scorecard.Batch{Rows: rotated(rows, from, to)}
+			batch := scorecard.Batch{Rows: rotated(rows, places)}
 			perNode = append(perNode, m.Score(batch, m.predictors[i]))
 		}
 		return scorecard.Combine(m.Task, perNode...)
 	}
-	whole := shuffled(0, 0)
+	whole := shuffled(nil)
 	for _, c := range columns {
-		if loss := whole.Advantage(shuffled(c.from, c.to)); loss > 0 {
+		if loss := whole.Advantage(shuffled(c.places)); loss > 0 {
 			all = append(all, Importance{c.name, loss})
 		}
 	}
@@ -60,36 +60,47 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 
 // input is a part of a row that is shuffled as a whole.
 type input struct {
-	name     string
-	from, to int
+	name   string
+	places []int
 }
 
 // inputsOf returns the input columns. The history features of an entity count as one input, because
-// they are strongly correlated.
+// they are strongly correlated. The change of a plan belongs to that plan.
 func inputsOf(s *schemas.Schema) (all []input) {
 	for _, c := range s.Columns {
 		if c.Name != s.Label && c.Feature() && !c.FromHistory {
-			from, to := s.Place(c.Name)
-			all = append(all, input{c.Name, from, to})
+			one := input{name: c.Name}
+			for at, to := s.Place(c.Name); at < to; at++ {
+				one.places = append(one.places, at)
+			}
+			all = append(all, one)
 		}
 	}
 	if s.History != nil {
 		for _, entity := range s.History.By {
-			features := schemas.HistoryColumns(s, entity)
-			from, _ := s.Place(features[0].Name)
-			all = append(all, input{historyInput + entity, from, from + len(features)})
+			all = append(all, input{name: historyInput + entity})
+			for _, c := range schemas.HistoryColumns(s, entity) {
+				k := slices.IndexFunc(all, func(in input) bool {
+					return in.name == historyInput+entity || slices.Contains(s.History.Plans, in.name) &&
+						c.Name == strings.ReplaceAll(entity, "+", "_")+"_"+in.name+"_change"
+				})
+				at, _ := s.Place(c.Name)
+				all[k].places = append(all[k].places, at)
+			}
 		}
 	}
 	return all
 }
 
 // rotated returns copies of the rows with one column shuffled: each row gets that column's values
-// from the next row. The column occupies row[from:to].
-func rotated(rows []schemas.Row, from, to int) []schemas.Row {
+// from the next row. The column occupies the given places.
+func rotated(rows []schemas.Row, places []int) []schemas.Row {
 	out := make([]schemas.Row, len(rows))
 	for i, row := range rows {
 		out[i] = slices.Clone(row)
-		copy(out[i][from:to], rows[(i+1)%len(rows)][from:to])
+		for _, at := range places {
+			out[i][at] = rows[(i+1)%len(rows)][at]
+		}
 	}
 	return out
 }

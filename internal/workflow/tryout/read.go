@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 )
 
 // record is a row together with its position in the input files, its node, its timestamp, its
@@ -24,6 +25,7 @@ type record struct {
 	group   int32   // see markGroups
 	start   float64 // the earliest time in the row's group, or NaN
 
+	table *totals.Table // set if the row is a total, which has no file and line
 }
 
 // unixSeconds converts the value of a time column, which may be missing or a date like 20260301.

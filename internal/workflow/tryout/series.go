@@ -22,15 +22,18 @@ type Series struct {
 	Horizon string `json:"horizon"` // one step, unless the schema has a horizon
 	// Forecasts compares the models that nodes would serve with the baselines.
 	Forecasts []Forecast `json:"forecasts"`
+	ByLead    *ByLead    `json:"by_lead,omitempty"` // only for totals
 
-	step time.Duration
-	best scorecard.Baseline
+	step  time.Duration
+	best  scorecard.Baseline
+	shown []scorecard.Baseline // the baselines in Forecasts
 }
 
 // findSeries detects time series in records with a numeric label, and sets each record's series
 // number. It returns nil if the records are not time series.
 func (c Config) findSeries(records []*record) *Series {
-	if c.Schema.LabelColumn().Kind != schemas.Numeric || areOrderLines(c.Schema, records) {
+	if c.Schema.LabelColumn().Kind != schemas.Numeric || schemas.HasTotals(c.Schema) ||
+		areOrderLines(c.Schema, records) {
 		return declaredSeries(c.Schema, records)
 	}
 	times := make([]float64, len(records))

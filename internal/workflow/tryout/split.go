@@ -44,7 +44,7 @@ func (f *fleet) splitRows(s *schemas.Schema, shards []shard, rng *rand.Rand) {
 	d := &dataset.Dataset{Schema: s, Tables: s.Tables()}
 	f.data = d
 	cuts := f.testSplit.timeCutoffs(s, shards)
-	if cuts != nil && s.History != nil {
+	if cuts != nil && s.History != nil && !s.History.Totals { // for totals, see capLeads
 		shards = f.testSplit.leaveGap(s, shards, cuts)
 	}
 	var all []schemas.Row

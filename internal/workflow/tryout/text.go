@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/present/format"
 )
@@ -58,7 +59,7 @@ func (r *Result) SplitNotes() (all []string) {
 		all = append(all, fmt.Sprintf("The validation rows are those of every fifth %s (splitBy: %s).",
 			cmp.Or(unit, "period"), by))
 	}
-	if k := schemas.GroupIndex(s); k >= 0 {
+	if k := schemas.GroupIndex(s); k >= 0 && !schemas.HasTotals(s) {
 		all = append(all, fmt.Sprintf("Rows with the same %s share their split.", s.Columns[k].Name))
 	}
 	if r.Rows.Immature > 0 {
@@ -77,9 +78,17 @@ func (r *Result) SplitNotes() (all []string) {
 	if r.History != nil && r.Hypothetical != nil {
 		all = append(all, "History features read the whole file, even on the hypothetical nodes.")
 	}
+	if r.Totals != nil {
+		all = append(all, "The first test rows have shorter lead times, so that no forecast starts "+
+			"within the training period.")
+	}
+	if r.Totals != nil && r.OneShop && r.Hypothetical == nil {
+		all = append(all, fmt.Sprintf("There is no hypothetical federation: it needs at most %d totals, "+
+			"of series that cover the same period.", maxHypotheticalTotals))
+	}
 	if s := r.Series; s != nil {
 		all = append(all, fmt.Sprintf("The rows form time series%s. Each test row is forecast %s ahead. "+
-			"The moving average has a window of %s.", r.seriesColumns(), s.Horizon,
+			"The moving average has a window of %s.", r.seriesColumns(), r.Ahead(),
 			format.Count(s.Window, "row")))
 	}
 	if names := r.Split.SkippedNodes; len(names) > 0 {
@@ -87,6 +96,14 @@ func (r *Result) SplitNotes() (all []string) {
 			"training rows: "+firstFew(names)+".")
 	}
 	return all
+}
+
+// Ahead says how far ahead the test rows of time series are forecast.
+func (r *Result) Ahead() string {
+	if schemas.HasTotals(r.BestModel.data.Schema) {
+		return "up to " + r.Series.Horizon
+	}
+	return r.Series.Horizon
 }
 
 // firstFew lists up to five names, and counts the rest.
@@ -204,6 +221,13 @@ func (r *Result) Warnings() (all []string) {
 	}
 	for _, why := range r.Failed {
 		all = append(all, "could not train "+why)
+	}
+	if r.Totals != nil && r.Series.ByLead != nil {
+		tested := len(r.Series.ByLead.Forecasts[0].RMSE)
+		if horizon := totals.Horizon(&r.History.History); tested < horizon {
+			all = append(all, fmt.Sprintf("The test period covers only %d of the horizon's %d steps, so "+
+				"longer lead times are untested. Export a longer period.", tested, horizon))
+		}
 	}
 	if r.Split.NoGap {
 		all = append(all, "The period is too short to end the training rows a horizon or label delay "+

@@ -14,6 +14,8 @@
 // A schema with baskets has one model, which package basket trains and evaluates on later baskets
 // or, for an event log, on later events.
 //
+// With totals, the rows are each node's totals per step, and the model is trees.
+//
 // CompareRelease gives the same verdict for the release that one real node serves.
 package tryout
 
@@ -27,6 +29,7 @@ import (
 	"choir.example/internal/data/validate"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/job"
+	"choir.example/internal/present/plot"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/workflow/tryout/leakage"
 	"choir.example/model/task"
@@ -91,6 +94,7 @@ type Result struct {
 
 	Split  Split   `json:"test"`
 	Series *Series `json:"series,omitempty"`
+	Totals *Totals `json:"totals,omitempty"`
 	// BestLocal holds the best metrics that the nodes reach without a federation.
 	BestLocal Metrics `json:"best_alone"`
 	Outcome   Outcome `json:"outcome"`
@@ -121,7 +125,7 @@ type Result struct {
 	Unconfirmed []string   `json:"unconfirmed,omitempty"`
 	Columns     [][]string `json:"-"`
 	// OneShop is true if all rows are on one node. Hypothetical then has the results of dividing them
-	// at random, unless that failed. Served is set only by ForJSON.
+	// at random, unless that failed or was skipped. Served is set only by ForJSON.
 	OneShop      bool    `json:"-"`
 	Hypothetical *Result `json:"-"`
 	Served       *Served `json:"served,omitempty"`
@@ -138,6 +142,8 @@ type Result struct {
 	lacksNodeColumn bool   // the nodes' data differ, but no column identifies a row's node
 
 	englishEncoder bool // true if one of the text encoders supports only English
+
+	largestSeries []plot.Chart // only for totals
 }
 
 // Model holds the results for one kind of model. Metrics are measured on the test rows unless
@@ -217,6 +223,10 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	}
 	r.explain(f.deployed())
 	r.Unsure = r.BestModel.suggestUnsure(f.deployed().evaluated)
+	if r.Totals != nil {
+		r.Series.ByLead = r.BestModel.errorsByLead(f.deployed(), c.Seed)
+		r.largestSeries = r.BestModel.largestSeries(f.deployed())
+	}
 	if c.Schema.History != nil {
 		if err := r.compareHistory(ctx, c, f.deployed()); err != nil {
 			return nil, err
@@ -225,7 +235,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	if hashed != nil {
 		err = r.compareHashed(ctx, c, hashed.deployed())
 	}
-	if err != nil || !r.OneShop {
+	if err != nil || f.whole == nil {
 		return r, err
 	}
 	return r, r.addHypothetical(ctx, c, func(c Config) (*Result, error) {
@@ -244,7 +254,7 @@ func compareModels(ctx context.Context, c Config, f *fleet, chosen string) (*Res
 		return nil, errors.New("no node has enough rows for both training and testing")
 	}
 	r := newResult(c)
-	r.OneShop = f.oneShop
+	r.OneShop, r.Totals = f.oneShop, f.totals
 	r.Nodes, r.Split, r.Series, r.Rows.Immature = len(f.nodes), f.testSplit, f.series, f.immature
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation, r.Groups = len(f.data.ValidationRows), f.groups

@@ -40,18 +40,18 @@ func (c *Command) print(
 
 // printResult prints the table of models, the warnings and the verdict. The report has the rest.
 func printResult(w io.Writer, r *tryout.Result) error {
+	if r.Totals != nil {
+		fmt.Fprintln(w, r.Totals.Note())
+	}
 	fmt.Fprintf(w, "%s\n\n%s:\n", r.Summary(), r.Title())
-	rows := r.Table()
-	var head []string
-	for _, title := range rows[0] {
-		head = append(head, strings.ToUpper(fmt.Sprint(title)))
-	}
-	table := cli.NewTable(head...)
-	for _, row := range rows[1:] {
-		table.Add(row...)
-	}
-	if err := table.Print(w, ""); err != nil {
+	if err := printTable(w, r.Table()); err != nil {
 		return err
+	}
+	if r.Series != nil && r.Series.ByLead != nil {
+		fmt.Fprintf(w, "\n%s:\n", r.Series.ByLead.Title())
+		if err := printTable(w, r.Series.ByLead.Table()); err != nil {
+			return err
+		}
 	}
 	warnings := r.Warnings()
 	if r.History != nil && r.History.Gain.ClearlyBelow() {
@@ -69,4 +69,17 @@ func printResult(w io.Writer, r *tryout.Result) error {
 	}
 	_, err := fmt.Fprintln(w, r.ShortVerdict())
 	return err
+}
+
+// printTable prints rows, of which the first is the header.
+func printTable(w io.Writer, rows [][]any) error {
+	var head []string
+	for _, title := range rows[0] {
+		head = append(head, strings.ToUpper(fmt.Sprint(title)))
+	}
+	table := cli.NewTable(head...)
+	for _, row := range rows[1:] {
+		table.Add(row...)
+	}
+	return table.Print(w, "")
 }
