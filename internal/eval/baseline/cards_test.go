@@ -57,7 +57,7 @@ func TestTheStrongestBaselineIsChosenAfterSumming(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := summed(t, s, cardOf(5, 9, 4, 1, 9, 9, 9, 9, 9), cardOf(5, 9, 4, 9, 1, 9, 9, 9, 9))
+	b := summed(t, s, cardOf(5, 9, 4, 1, 9, 9, 9, 9, 9, 9), cardOf(5, 9, 4, 9, 1, 9, 9, 9, 9, 9))
 	b.Metric = 99e6
 	own, base, why := b.Judge(task.ByKind(schemas.Numeric), []int64{1e6}, 200)
 	if own.Millionths != 2_236_068 || base.Millionths != 2e6 ||

@@ -172,3 +172,18 @@ func TestValidationLeavesOutTheFirstSeason(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestSmoothingCanBeTheStrongestBaseline(t *testing.T) {
+	rows := drawRows(rand.New(rand.NewPCG(1, 2)), 100, 1, func(x float64) float64 { return 50 * x })
+	s, known := trainedOn(t, numberLabel, rows)
+	known.Series = true
+	for _, row := range rows.Rows {
+		rows.Naive = append(rows.Naive, history.Naive{Seasonal: row[1] + 2, Smoothed: row[1] + 1})
+	}
+	sheet := s.NewSheet(known)
+	sheet.Add(rows, s.Baselines(known)[Constant])
+	got := sheet.Card(0).Summary(s.kind(), 0, Confidence)
+	if got.Strongest.Name("rmse") != "exponential smoothing" || math.Abs(got.Baseline-1) > 1e-3 {
+		t.Errorf("%+v", got)
+	}
+}

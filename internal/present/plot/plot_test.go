@@ -212,3 +212,12 @@ func TestAnAxisOfSharesEndsAtOne(t *testing.T) {
 		}
 	}
 }
+
+func TestDatesOfSeveralYearsShowTheYear(t *testing.T) {
+	for days, want := range map[float64]string{30: ">1 Jan<", 900: ">Jan 1970<"} {
+		c := Chart{Days: true, Lines: []Line{{X: []float64{0, days}, Y: []float64{1, 2}}}}
+		if !strings.Contains(c.SVG(), want) {
+			t.Errorf("an axis of %v days lacks %s", days, want)
+		}
+	}
+}

@@ -106,7 +106,7 @@ func TestTheResultShowsWhatHistoryGains(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"Forecasts 3d ahead", "<td>seasonal naive", "with the history of",
-		`"wape":`, `"without":{"`, `"by":["item"]`} {
+		"<td>exponential smoothing", `"wape":`, `"without":{"`, `"by":["item"]`} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the report and the JSON lack %s", want)
 		}
@@ -133,7 +133,13 @@ func TestTreesFollowATrend(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Best != "trees" || !(r.BestModel.Federated.Primary() < r.Baseline.Primary()/2) {
-		t.Errorf("%s have RMSE %v, and the baseline %v", r.Best, r.BestModel.Federated, r.Baseline)
+	rmse := map[string]float64{}
+	for _, f := range r.Series.Forecasts {
+		rmse[f.Name] = f.Metrics.Primary()
+	}
+	// Smoothing suits this noiseless weekly pattern, so trees need to beat only the other baselines.
+	if r.Best != "trees" || !(rmse["trees"] < min(rmse["moving average"], rmse["seasonal naive"])/2) ||
+		r.Baseline.Primary() != rmse["exponential smoothing"] {
+		t.Errorf("the best model is %s, and the baseline has RMSE %v: %v", r.Best, r.Baseline, rmse)
 	}
 }

@@ -151,7 +151,7 @@ func (h heldOut) split(
 //
 // Normally all nodes share one cutoff, so that no model trains on rows from the test period.
 // However, if most nodes would have all their rows on one side of that cutoff, each node gets its
-// own cutoff.
+// own cutoff. For totals, that happens only if all nodes would.
 func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) {
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if at < 0 {
@@ -179,7 +179,7 @@ func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) 
 		}
 	}
 	switch {
-	case 2*spanning > len(shards):
+	case 2*spanning > len(shards), spanning > 0 && schemas.HasTotals(s):
 		t.From, cuts = cal.format(common), slices.Repeat([]float64{common}, len(shards))
 	case 2*dividing <= len(shards):
 		return nil

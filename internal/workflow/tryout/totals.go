@@ -17,7 +17,7 @@ const (
 	maxHypotheticalTotals = 50_000
 )
 
-// loadTotals is loadFleet for a schema with totals. Its records are the totals of each node's lines.
+// loadTotals is loadFleet for a schema with totals. Its records are each node's totals.
 func loadTotals(c Config) (*fleet, error) {
 	tables, keys, lines, err := c.sumLines()
 	shards := make([]shard, len(tables))
@@ -38,7 +38,8 @@ func loadTotals(c Config) (*fleet, error) {
 	for i, table := range tables {
 		h := shard{name: shards[i].name}
 		for _, row := range sampleOf(recipe.Examples(table), maxTotals/len(tables), rng) {
-			h.records = append(h.records, &record{row: row, nodeKey: h.name, time: row[when], table: table})
+			r := &record{row: row, nodeKey: h.name, time: row[when], table: table}
+			h.records = append(h.records, r)
 		}
 		if h.records == nil {
 			f.testSplit.SkippedNodes = append(f.testSplit.SkippedNodes, h.name)

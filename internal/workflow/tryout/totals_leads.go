@@ -65,7 +65,9 @@ func (m *Model) errorsByLead(f *fleet, seed uint64) *ByLead {
 
 // leadSamples returns the longest lead time that can be tested, and for each node a sample of the
 // test totals that allow it: the origin follows the training period and the series' first sale.
-func (f *fleet) leadSamples(recipe *totals.Recipe, rng *rand.Rand) (samples [][]*record, leads int) {
+func (f *fleet) leadSamples(
+	recipe *totals.Recipe, rng *rand.Rand,
+) (samples [][]*record, leads int) {
 	for _, n := range f.evaluated {
 		table, origin := n.testPeriod(recipe)
 		leads = min(max(leads, table.End()-1-origin), totals.Horizon(f.data.Schema.History))

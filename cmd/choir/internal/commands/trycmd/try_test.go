@@ -35,7 +35,7 @@ func compareModels(
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := tryout.Config{Schema: s}
+	c := tryout.Config{Schema: s.WithoutKeys()}
 	for node, name := range []string{"north", "south"} {
 		text := []byte(header + "\n")
 		for i := range rows {
@@ -101,6 +101,16 @@ func TestSeriesArePrinted(t *testing.T) {
 			t.Errorf("no %q in the report", want)
 		}
 	}
+}
+
+func TestTotalsArePrinted(t *testing.T) {
+	tier.Long.Require(t)
+	r, _ := compareModels(t, `{name: s, unit: line, label: n, columns: [{name: at, kind: time},
+		{name: item, entity: true}, {name: n, kind: numeric, max: 99}],
+		history: {by: [item], horizon: 14d, step: 1d, totals: true}}`, "at,item,n", 300,
+		func(_, i int) string { return fmt.Sprintf("2024-03-%02d,i%d,1", 1+i/10, i%7) })
+	wantPrinted(t, r, " lines became ", "RMSE by lead time", "\nexponential smoothing",
+		"of the horizon's 14 steps")
 }
 
 // choir up submits the job file, so the file must contain the settings that choir try used.
