@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	seasonDecay = .9 // the weight of a season, relative to the next
+	seasonDecay = .95 // the weight of a season, relative to the next
 	// caution is how much more the deviations from the usual factors must agree between seasons than
 	// noise would, before they count.
-	caution = 1.5
+	caution = 1.3
 )
 
 // position holds weighted sums over the values at one position of the season, such as Mondays.

@@ -2,9 +2,9 @@
 // Athanasopoulos, Forecasting: Principles and Practice, chapter 8). It is a baseline of all series,
 // and the forecast that a model of totals corrects.
 //
-// Sales are short, noisy and often zero, so it differs from the textbook in two ways. It averages
-// over a few smoothing rates instead of optimising one, and it shrinks the seasonal indices towards
-// those of a larger series. It has no trend.
+// Sales are short, noisy and often zero, so it differs from the textbook in three ways. It averages
+// over a few smoothing rates instead of optimising one, it shrinks the seasonal indices towards those
+// of a larger series, and it spreads bulk orders over a long time. It has no trend.
 package smoothing
 
 import "math"
@@ -16,9 +16,9 @@ var (
 )
 
 const (
-	errorDecay = .985 // per step
+	errorDecay = .99 // per step
 	// evidence discounts the likelihood of each rate, because errors are neither normal nor independent.
-	evidence = .5
+	evidence = .7
 )
 
 // Window returns the number of steps that a fit should read, for a season of the given steps.
@@ -45,11 +45,13 @@ func (m *Model) Fit(y []float64, season int, usual []float64) {
 	// Each level is a weighted sum of values over the same sum of factors, which may be 0.
 	var sums, factors, squares [len(rates)]float64
 	var errors float64
+	var spikes spikeFilter
 	for i, value := range y {
 		factor := m.Index[i%season]
 		if math.IsNaN(value) || factor == 0 {
 			continue
 		}
+		value = spikes.cut(value, factor)
 		if factors[0] > 0 {
 			errors = errorDecay*errors + 1
 			for k := range rates {
@@ -71,7 +73,30 @@ func (m *Model) Fit(y []float64, season int, usual []float64) {
 		}
 		level, weights = level+weight*sums[k]/factors[k], weights+weight
 	}
-	m.Level = level / weights
+	m.Level = level/weights + spikes.sum/factors[0]
 	// A new series starts with an error as large as its level, which real errors soon replace.
 	m.Error = math.Sqrt((best + m.Level*m.Level/(1+errors)) / (1 + errors))
+}
+
+// spikeFilter separates bulk orders from ordinary demand. They count at the slowest rate, so the
+// level stays unbiased without jumping after each of them.
+type spikeFilter struct {
+	sum          float64 // of what was cut off
+	sizes, sales float64 // the weighted sum and number of the values other than 0
+	previous     float64
+}
+
+// cut returns a value without the part beyond three times the usual sale. A value that repeats the
+// previous one is a new level, and stays whole.
+func (f *spikeFilter) cut(value, factor float64) float64 {
+	const maxSurprise, decay = 3, .9
+	kept := value
+	if f.sales > 0 {
+		kept = min(value, max(maxSurprise*max(factor, 1)*f.sizes/f.sales, f.previous))
+	}
+	if value != 0 {
+		f.sizes, f.sales = decay*f.sizes+math.Abs(kept), decay*f.sales+1
+	}
+	f.sum, f.previous = (1-rates[0])*f.sum+value-kept, value
+	return kept
 }
