@@ -33,6 +33,7 @@ type Choices struct {
 	Search     string   // its column of search terms, or None
 	History    []string // see schemas.History.By, or None
 	Horizon    string   // a number of steps, or a duration
+	Step       string   // the period by which rows are summed
 
 	PublicValues []string // columns whose values may be listed however few customers have them
 	Pending      []string // the label's values whose outcome is not known yet
@@ -63,6 +64,8 @@ func (ch *Choices) check(label, positive string) error {
 	case ch.Baskets && (derived || positive != ""):
 		return usererr.Usage("--baskets needs an item as the label",
 			"omit --positive, --filled and --since")
+	case ch.Baskets && ch.Horizon != "":
+		return usererr.Usage("--baskets excludes --horizon and --step", "omit one of them")
 	case ch.asksForEvents() && ch.excludesEvents(positive):
 		return usererr.Usage("--session, --event and --search describe an event log, which has no "+
 			"outcome, inputs or groups", "omit --positive, --pending, --filled, --since, --label-delay, "+

@@ -6,7 +6,8 @@
 // features (features.go). group.go and inherit.go find the rows that belong together, dates.go
 // chooses the time column, and choices.go and overrides.go let the caller decide. [FromFiles]
 // infers one schema, called a joint draft, for the files of several nodes (joint*.go). history.go
-// chooses the history features. recommender.go drafts purchase logs, and events*.go event logs.
+// chooses the history features, and forecast*.go those of series. recommender.go drafts purchase
+// logs, and events*.go event logs.
 //
 // A schema is sent to every node, so a draft omits values that may be personal data (personal.go).
 // disclosure.go decides which values may leave their owner, and withhold.go applies it to drafts.
@@ -225,7 +226,8 @@ func (d *drafter) draft() (*Draft, error) {
 	if err := d.setLabelDelay(out.Schema); err != nil {
 		return nil, err
 	}
-	switch recommends := label.event != itemRole && d.draftRecommender(label, out); {
+	switch recommends := label.event != itemRole && d.choices.Horizon == "" &&
+		d.draftRecommender(label, out); {
 	case label.event == itemRole:
 		err = d.draftEvents(label, out)
 	case !recommends && d.choices.Baskets:

@@ -157,7 +157,6 @@ func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
 // file, and suggests the others in out.Parts. The month is added only if the final labels span
 // nearly a year, because the model would otherwise meet months that it was not trained on.
 func (d *drafter) addTimeParts(when *profile, out *Draft) {
-	const day = 24 * time.Hour
 	var first, last time.Time
 	hours := false
 	for i, x := range sortedNumbers(when.sampled(schemas.Time)) {

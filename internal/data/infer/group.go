@@ -56,6 +56,8 @@ func (c *collection) detectGroup() (name string) {
 	for _, s := range c.columns {
 		taken := slices.ContainsFunc([]string{c.options.Label, c.options.NodesBy,
 			c.choices.Time, c.choices.Since}, func(other string) bool { return c.column(other) == s })
+		sums := c.choices.Horizon != "" && c.choices.History != nil
+		taken = taken || sums && slices.Contains(c.entityColumns(c.choices.History...), s)
 		// An order number may stand in for the customer, but other order numbers come first.
 		isOwner := c.column(c.choices.Owner) == s
 		if taken || slices.ContainsFunc(c.choices.Keep,
@@ -65,6 +67,11 @@ func (c *collection) detectGroup() (name string) {
 		}
 		rows, isNamed := 0, s.in[0].header.Reference && !isOwner
 		c.each(s, func(e *nodeFile, p *profile) { rows += e.groupedRows(p, witnesses[e]) })
+		// Orders that have had one line each may have several tomorrow.
+		if p := s.in[0]; sums && isNamed && p.unique && (p.header.ID || !isNumbers(p)) &&
+			!lineNames.MatchString(p.name) && !orderLineNames.MatchString(p.name) && c.choices.Key == nil {
+			rows = max(rows, 1)
+		}
 		if rows > 0 && (isNamed && !bestNamed || isNamed == bestNamed && rows > bestRows) {
 			name, bestRows, bestNamed = s.name, rows, isNamed
 		}

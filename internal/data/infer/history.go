@@ -43,33 +43,24 @@ func (c *collection) setHistory(all *drafter, out *Draft) error {
 			"that is a number or has two values"), "check --time and --label, or omit these flags")
 	}
 	times := c.instants(c.column(when.name))
-	h, set := &schemas.History{}, c.findSeries(s, when, times)
+	h, set := &schemas.History{By: slices.Clone(ch.History)}, c.findSeries(s, when, times)
+	f := &forecast{collection: c, when: when, times: times, set: set}
 	if set != nil {
 		c.step = set.Step
 	}
 	var err error
 	switch {
-	case set != nil && (asked || c.forecast):
-		h.By, h.Step = []string{c.seriesEntity(s, set)}, series.Format(set.Step)
-		h.Horizon, err = series.Horizon(cmp.Or(ch.Horizon, "1"), set.Step)
-		if err == nil && len(times) >= out.Rows { // a huge file's later times are not recorded
-			err = checkHorizon(h, sortedNumbers(times))
-		}
+	case set != nil && (asked || c.forecast), ch.Horizon != "":
+		h, err = f.history(out)
 	case set != nil:
 		out.Remarks = append(out.Remarks, "the rows form time series; to forecast them from their "+
 			"earlier values, pass the number of steps ahead, such as --horizon 1")
-	case ch.Horizon != "":
-		err = usererr.WithHint(fmt.Errorf("--horizon requires time series, but no item or shop has one "+
-			"row for each of at least 8 regular steps of column %s", when.name), "sum the rows by day or "+
-			"week; for events such as orders, pass --label-delay instead")
 	case asked && s.LabelDelay == "":
-		err = usererr.Usage("--history requires --label-delay, because the rows are not time series",
-			"say how long after a row's time its label is known, such as --label-delay 30d")
+		err = usererr.Usage("--history requires --label-delay or --horizon, because the rows are not "+
+			"time series", "say how long after a row's time its label is known, such as --label-delay 30d, "+
+			"or how far ahead to forecast totals, such as --horizon 14d")
 	case !asked:
 		h.By = c.eventEntities(out, sortedNumbers(times))
-	}
-	if ch.History != nil {
-		h.By = slices.Clone(ch.History)
 	}
 	if err != nil || h.By == nil {
 		return err
@@ -82,12 +73,8 @@ func (c *collection) setHistory(all *drafter, out *Draft) error {
 		out.Warnings = append(out.Warnings, "the schema has no history features: "+err.Error())
 	default:
 		*out = with
-		if set != nil && kind == schemas.Numeric {
-			c.putSeriesFirst(out, c.seriesEntity(s, set))
-			c.warnOfAbsentZeros(out, set)
-		}
-		if set != nil && ch.Key == nil && !s.Keyed() {
-			c.setSeriesKey(out, append(named(c.options.NodesBy, when.name), set.Columns...))
+		if h.Horizon != "" {
+			return f.finish(out)
 		}
 	}
 	return nil
@@ -110,11 +97,13 @@ func (c *collection) instants(column *sharedColumn) (times []float64) {
 	return times
 }
 
-// cells returns the values of a column that all files have.
+// cells returns a column's values in all files. They are empty in a file that lacks it.
 func (c *collection) cells(column *sharedColumn) (cells []string) {
 	for i, e := range c.files {
 		if p := column.in[i]; p != nil {
 			cells = append(cells, e.cells(p)...)
+		} else {
+			cells = append(cells, make([]string, e.logged)...)
 		}
 	}
 	return cells
@@ -252,14 +241,15 @@ func (c *collection) applyHistory(d *Draft, h *schemas.History) error {
 			if column == nil {
 				return c.files[0].noColumn(name)
 			}
-			if err := c.setEntity(d, column); err != nil {
+			if err := c.setEntity(d, column, h.Totals); err != nil {
 				return err
 			}
 			names[k] = column.name
 		}
 		h.By[i] = cmp.Or(strings.Join(names, "+"), entity)
 	}
-	d.numbers = c.rankNumbers(d.Schema)
+	d.numbers = slices.DeleteFunc(c.rankNumbers(d.Schema),
+		func(name string) bool { return h.Totals || h.Horizon != "" && !c.column(name).all.kept })
 	d.Schema.History, h.Number = h, cmp.Or(d.numbers...)
 	if schemas.IsForecast(d.Schema) && d.Schema.LabelColumn().Max > 1 {
 		d.Schema.Columns = slices.Clone(d.Schema.Columns)
@@ -282,10 +272,10 @@ func (c *collection) applyHistory(d *Draft, h *schemas.History) error {
 }
 
 // setEntity makes the draft store a column as a hash, whatever its kind has been.
-func (c *collection) setEntity(d *Draft, column *sharedColumn) error {
+func (c *collection) setEntity(d *Draft, column *sharedColumn, keep bool) error {
 	d.Schema, d.Ignored = c.withoutIgnoring(d.Schema, d.Ignored, column)
 	s, k := d.Schema, schemas.ColumnIndex(d.Schema, column.name)
-	entity := schemas.Column{Name: column.name, Kind: schemas.Key, Entity: true,
+	entity := schemas.Column{Name: column.name, Kind: schemas.Key, Entity: true, Keep: keep,
 		Inherit: inherits(d, column.name), Aliases: c.otherNames(column)}
 	switch at := slices.Index(column.in, nil); {
 	case at >= 0:
@@ -357,6 +347,7 @@ func (d *Draft) excludeFromHistory(name string) {
 	}
 	d.numbers = slices.DeleteFunc(d.numbers, func(other string) bool { return other == name })
 	h.Number = cmp.Or(d.numbers...)
+	h.Plans = slices.DeleteFunc(h.Plans, func(other string) bool { return other == name })
 	h.By = slices.DeleteFunc(h.By, func(entity string) bool {
 		return entity == name || slices.Contains(schemas.EntityColumns(d.Schema, entity), name)
 	})

@@ -51,9 +51,14 @@ func (c *collection) putSeriesFirst(d *Draft, entity string) {
 		d.Schema.History.By = slices.Concat(by[at:at+1], by[:at], by[at+1:])
 		return
 	}
+	all := entity + "," + strings.Join(by[:min(len(by), schemas.MaxEntities-1)], ",")
+	if d.Schema.History.Totals {
+		d.Remarks = append(d.Remarks, fmt.Sprintf("the rows are summed by %s; to forecast each %s, pass "+
+			"--history %q", by[0], entity, all))
+		return
+	}
 	d.Warnings = append(d.Warnings, fmt.Sprintf("trees forecast relative to the level of the first "+
-		"entity, %s, but %s identifies a series; pass --history %q", by[0], entity,
-		entity+","+strings.Join(by[:min(len(by), schemas.MaxEntities-1)], ",")))
+		"entity, %s, but %s identifies a series; pass --history %q", by[0], entity, all))
 }
 
 // warnOfDecimalIDs warns if the ids of an owner column with a history are written like 77.0.

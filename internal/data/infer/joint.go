@@ -94,6 +94,9 @@ func (e *nodeFile) rewind() error {
 func newCollection(f readers.Format, files []File, options JointOptions) *collection {
 	c := &collection{format: f, options: options.DraftOptions, choices: options.Choices,
 		anyTime: options.AnyTime, forecast: options.Forecast, described: options.Summaries}
+	if c.choices.Step != "" && c.choices.Horizon == "" {
+		c.choices.Horizon = "1"
+	}
 	for _, file := range files {
 		c.files = append(c.files,
 			&nodeFile{drafter: &drafter{name: file.Name, how: file.How}, file: file.Reader})

@@ -190,7 +190,12 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 		}
 	}
 	for _, id := range ids {
-		keys = append(keys, []*sharedColumn{id})
+		if c.choices.Horizon == "" || !id.all.group {
+			keys = append(keys, []*sharedColumn{id})
+		}
+	}
+	if c.choices.Horizon != "" { // the rows may be lines; see forecast.setStepKey
+		return keys
 	}
 	for _, id := range ids {
 		for _, thing := range things {

@@ -25,6 +25,9 @@ func (c *collection) label() (label *sharedColumn, warnings []string, err error)
 				err, aliasHint)
 		}
 	}
+	if !slices.ContainsFunc(label.in, func(p *profile) bool { return !c.files[0].forecastsNumber(p) }) {
+		return label, nil, nil
+	}
 	positive := c.files[0].how.Positive
 	if positive == "" && !c.derivesLabel(label, "") {
 		positive = c.guessPositive(label)

@@ -49,6 +49,10 @@ func (d *drafter) chooseLabel() (*profile, error) {
 
 // convertLabel gives the column a kind that is valid for a label.
 func (d *drafter) convertLabel(p *profile) error {
+	if d.forecastsNumber(p) && p.column.Kind != "" {
+		p.kind, p.personal = schemas.Numeric, ""
+		return p.asLabel(d.rows, false, false)
+	}
 	if derived, err := d.deriveLabel(p); derived {
 		return err
 	}
@@ -104,9 +108,12 @@ func (d *drafter) guessLabel() *profile {
 	}); p != nil {
 		return p
 	}
+	if p := quantityColumn(d.columns); d.choices.Horizon != "" && p != nil && !p.excluded && !p.kept {
+		return p
+	}
 	boolean, end := d.lastColumn(whole(schemas.Boolean)),
 		d.lastColumn(func(p *profile) bool { return !p.namesNodes })
-	if item := d.itemColumn(); boolean == nil && item != nil {
+	if item := d.itemColumn(); boolean == nil && item != nil && d.choices.Horizon == "" {
 		return item
 	}
 	// Prefer the last column as the label. If the file has a boolean column, choose the last column

@@ -12,6 +12,12 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
+const (
+	zoneHint     = "draft the schema again with --zone, such as --zone Asia/Shanghai"
+	zonelessNote = "the times have no time zone and are treated as UTC; if prediction requests will " +
+		"include a time zone, " + zoneHint
+)
+
 // setZone sets the time zone of the time column in a draft schema. Without a zone, the same instant
 // could yield different features, such as the hour, when written with different UTC offsets. If the
 // file's zone is unknown, setZone chooses one that preserves the hours in the file, and adds a note
@@ -28,18 +34,16 @@ func (d *drafter) setZone(out *Draft) {
 	if columns[at].Zone != "" || !schemas.HasParts(out.Schema) {
 		return
 	}
-	const hint = "draft the schema again with --zone, such as --zone Asia/Shanghai"
 	zone := when.offsets.zone()
 	columns[at].Zone = cmp.Or(zone, "UTC")
-	note := "the times have no time zone and are treated as UTC; if prediction requests will " +
-		"include a time zone, " + hint
+	note := zonelessNote
 	t, named := parse.Instant(when.previous)
 	switch {
 	case zone != "":
 		note = fmt.Sprintf("the time zone %s was guessed from the UTC offsets; if your location has "+
-			"different daylight saving rules, %s", zone, hint)
+			"different daylight saving rules, %s", zone, zoneHint)
 	case named:
-		note = "the times are in UTC, so hours and days are derived in UTC; to use local time, " + hint
+		note = "the times are in UTC, so hours and days are derived in UTC; to use local time, " + zoneHint
 	}
 	if slices.ContainsFunc(columns,
 		func(c schemas.Column) bool { return c.Part == schemas.PartHour }) || zone != "" ||

@@ -1,6 +1,7 @@
 package series
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -21,6 +22,22 @@ func roundStep(seconds float64) time.Duration {
 		}
 	}
 	return gap
+}
+
+// Gap returns the regular interval between the distinct times of each node, or 0 if there is none.
+func Gap(nodes []int32, times []float64) time.Duration {
+	_, gap := stepsOf(nodes, times)
+	return roundStep(gap)
+}
+
+// ParseStep parses the value of --step.
+func ParseStep(flag string) (time.Duration, error) {
+	words := map[string]string{"hour": "1h", "day": "1d", "week": "7d", "1w": "7d", "month": "30d"}
+	step, _ := setting.ParseDuration(cmp.Or(words[flag], flag))
+	if step <= 0 {
+		return 0, usererr.Usage(fmt.Sprintf("--step is %q; expected 1h, 1d, 7d or month", flag), "")
+	}
+	return step, nil
 }
 
 // Format formats a step or a horizon as a schema does, such as 7d.

@@ -183,7 +183,10 @@ func (w *draftWriter) schema(d *infer.Draft) {
 		w.line("labelDelay: ", s.LabelDelay, "a label counts once it is reported this long after the "+
 			"row's time")
 	}
-	if s.History != nil {
+	if schemas.HasTotals(s) {
+		w.line("history: ", s.History, "totals: each node sums the rows by step and by the first entity, "+
+			"and a step without rows counts as 0; see docs/how-to/history.md")
+	} else if s.History != nil {
 		w.line("history: ", s.History, "each node computes inputs from the earlier rows of these "+
 			"entities; see docs/how-to/history.md")
 	}
@@ -206,7 +209,9 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	if s.TestSplit {
 		w.line("testSplit: ", true, "reserve some rows for choir node compare")
 	}
-	if s.LogPredictions {
+	if s.LogPredictions && schemas.HasTotals(s) {
+		w.line("logPredictions: ", true, "keep forecasts on the node, to score them against the totals")
+	} else if s.LogPredictions {
 		w.line("logPredictions: ", true, "keep each key's first prediction and its inputs on the node, "+
 			"to score it against the outcome")
 	}

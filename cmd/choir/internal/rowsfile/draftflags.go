@@ -25,8 +25,9 @@ type DraftFlags struct {
 	Session    string   `help:"The column that identifies a visit, or none. It makes the rows an event log, in which guests need no customer ID. Default: inferred." placeholder:"COLUMN" group:"Event logs:"`
 	Event      string   `help:"The column that says what the visitor did, or none. List the values that mean a purchase, as in action=buy,order. Default: inferred." placeholder:"COLUMN[=VALUE,...]" group:"Event logs:"`
 	Search     string   `help:"The column with search terms, or none. Their words stay on the node. Default: inferred." placeholder:"COLUMN" group:"Event logs:"`
-	History    []string `help:"The entities whose earlier rows become inputs, such as customer,store+item,node, or none. Their ids stay on the node. Default: inferred for forecasts and with --label-delay." placeholder:"ENTITY" group:"Columns:"`
-	Horizon    string   `help:"How far ahead to forecast time series: a number of steps, or a duration such as 7d. Default: one step in choir try and in a replay." placeholder:"N" group:"Label and time:"`
+	History    []string `help:"The entities whose earlier rows become inputs, such as customer,store+item,node, or none. With --horizon, rows are summed by the first. Their ids stay on the node. Default: inferred for forecasts and with --label-delay." placeholder:"ENTITY" group:"Columns:"`
+	Horizon    string   `help:"How far ahead to forecast time series, or the totals of order lines: a number of steps, or a duration such as 7d. Default: one step in choir try and in a replay." placeholder:"N" group:"Label and time:"`
+	Step       string   `help:"The period by which a forecast sums the rows: 1h, 1d, 7d or month. Default: the step of the series, or 1d for order lines." placeholder:"DURATION" group:"Label and time:"`
 
 	PublicValues []string `help:"Declare this column's values public, such as a catalogue or the names of classes. The schema then also lists those of fewer than three customers. Can be repeated." placeholder:"COLUMN" sep:"none" group:"Columns:"`
 	Pending      []string `help:"A value of the label that means that the outcome is not known yet, such as shipped. Can be repeated." placeholder:"VALUE" sep:"none" group:"Label and time:"`
@@ -55,7 +56,7 @@ func (from SchemaSource) refuseDraftFlags() error {
 		return nil
 	}
 	return usererr.Usage("--filled, --since, --time, --label-delay, --ignore, --keep, --key, --group, "+
-		"--inherit, --history, --horizon, --public-values, --pending, --kind, --baskets, --session, "+
-		"--event and --search change a drafted schema, but not one that you supply",
+		"--inherit, --history, --horizon, --step, --public-values, --pending, --kind, --baskets, "+
+		"--session, --event and --search change a drafted schema, but not one that you supply",
 		"make the change in the schema file, or omit --schema")
 }

@@ -61,6 +61,15 @@ func commentChoices(d *infer.Draft, guessed string) {
 	if c := schemas.SearchColumn(s); c != nil {
 		comment(c.Name, "stored as hashed words, which stay on the node")
 	}
+	if schemas.HasTotals(s) {
+		comment(s.Label, "the range is that of a step's total, with room for growth")
+		for _, name := range schemas.EntityColumns(s, s.History.By[0]) {
+			comment(name, "the node stores the ids to name its forecasts, and never sends them")
+		}
+		for _, name := range s.History.Plans {
+			comment(name, "a plan: choir predict --next takes its future values from a file")
+		}
+	}
 	if keys := schemas.NewKeys(s); keys != nil {
 		comment(keys.Columns()[0],
 			"a later row with the same key replaces the stored one, so exports may overlap")

@@ -102,6 +102,9 @@ func candidates(d *infer.Draft) (inputs, dates []schemas.Column) {
 		return nil, nil
 	}
 	for _, c := range s.Columns {
+		if schemas.HasTotals(s) && !slices.Contains(s.History.Plans, c.Name) {
+			continue // attributes are known in advance
+		}
 		// An entity that is assigned after the outcome, such as a courier, leaks through its history.
 		isEntity := c.Entity && !c.Key && !c.Group && s.History != nil && s.History.Horizon == ""
 		if isEntity || c.Feature() && c.Name != s.Label && c.Of == "" {
@@ -109,7 +112,7 @@ func candidates(d *infer.Draft) (inputs, dates []schemas.Column) {
 		}
 	}
 	for _, c := range d.Ignored {
-		if c.As != nil && c.As.Since != "" {
+		if c.As != nil && c.As.Since != "" && !schemas.IsForecast(s) {
 			dates = append(dates, *c.As)
 		}
 	}
@@ -127,7 +130,7 @@ func (r *Report) apply(d *infer.Draft) error {
 	for _, name := range r.Added {
 		infer.Include(d, name, "a planned date that open rows have too")
 	}
-	if d.Schema.Features() == 0 {
+	if d.Schema.Features() == 0 && !schemas.IsForecast(d.Schema) {
 		return fmt.Errorf("%w for predicting %s, because these columns are filled in only after the "+
 			"outcome: %s", ErrNoInputs, d.Schema.Label, columnsOf(r.Excluded))
 	}
