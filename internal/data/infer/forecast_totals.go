@@ -34,9 +34,10 @@ func (f *forecast) fitTotals(d *Draft) (sparse bool) {
 	label.Min, label.Max = schemas.RoundDigits(forecastHeadroom*low), math.Ceil(forecastHeadroom*high)
 	label.Max = max(label.Max, 1)
 	if steps > len(sums) {
-		d.Remarks = append(d.Remarks, fmt.Sprintf("%s is summed by %s and steps of %s; %d of %d steps "+
-			"have no row, and count as 0. If they are unknown instead, remove totals and any plans from "+
-			"the schema's history", s.Label, s.History.By[0], s.History.Step, steps-len(sums), steps))
+		d.Remarks = append(d.Remarks, fmt.Sprintf("%s is summed by %s in steps of %s; %d of %d steps "+
+			"have no row, and count as 0. If they are unknown instead, remove totals and any plans "+
+			"from the schema's history", s.Label, s.History.By[0], s.History.Step, steps-len(sums),
+			steps))
 	}
 	return steps > len(sums)
 }

@@ -50,6 +50,7 @@ func (m *merger) mergeColumn(c *column, key bool) (out schemas.Column, ok bool) 
 	out.Group = slices.ContainsFunc(c.uses, func(u use) bool { return u.Group })
 	out.Inherit = out.Inherit && !out.Group
 	out.Entity = c.entity && !out.Owner
+	out.Keep = out.Keep && out.Kind != schemas.Key // see mergeTotals
 	return out, out.Key || !schemas.IsOnlyKey(&out)
 }
 

@@ -83,6 +83,7 @@ func Drafts(drafts []Source, options Options) (_ *schemas.Schema, warnings []str
 			m.out.Columns[i].Inherit = false
 		}
 	}
+	m.mergeTotals()
 	m.chooseNumber()
 	m.mergeSplitBy()
 	fitHistories(m.out)

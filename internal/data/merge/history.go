@@ -129,7 +129,7 @@ func (m *merger) chooseNumber() {
 	h := m.out.History
 	for _, d := range m.drafts {
 		own := d.Schema.History
-		if h == nil || own == nil || own.Number == "" {
+		if h == nil || h.Totals || own == nil || own.Number == "" {
 			continue
 		}
 		name := m.find(own.Number).names[0]

@@ -21,6 +21,7 @@ type Checker struct {
 	review   *Review
 	asIs     bool
 	events   bool // the rows are events, whose numbers no model reads
+	lines    bool // see schemas.HasLines
 	columns  []Column
 	row      int   // sequence number of the current row; never 0
 	absentIn []int // for each column, the number of the last row that lacked it
@@ -31,7 +32,7 @@ type Checker struct {
 func NewChecker(s *schemas.Schema, review *Review, asIs bool) Checker {
 	return Checker{Line: new(int), schema: s, review: cmp.Or(review, &Review{}), asIs: asIs,
 		columns: make([]Column, len(s.Columns)), row: 1, absentIn: make([]int, len(s.Columns)),
-		events: schemas.IsEventLog(s)}
+		events: schemas.IsEventLog(s), lines: schemas.HasLines(s)}
 }
 
 // Review returns the Review in which the Checker stores its results. It is never nil.
@@ -64,6 +65,7 @@ func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 	switch {
 	case c.Kind != schemas.Numeric, ch.events:
 	case c.Quantity: // a day of returns or bulk orders is not a change of unit
+	case ch.lines && c.Name == ch.schema.Label: // it is such a quantity
 	case ch.absentIn[k] == ch.row:
 		ch.columns[k].Absent()
 	default:

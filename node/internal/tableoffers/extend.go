@@ -39,6 +39,9 @@ func extend(own, offered, job *schemas.Schema, refused bool) (*schemas.Schema, e
 		next.SplitBy = cmp.Or(own.SplitBy, offered.SplitBy)
 	}
 	next.History = cmp.Or(own.History, offered.History)
+	if schemas.HasTotals(offered) && !schemas.HasTotals(own) {
+		next.History = offered.History
+	}
 	for _, c := range offered.Columns {
 		if c.Entity && job.History != nil && !next.Columns[schemas.ColumnIndex(next, c.Name)].Entity {
 			return nil, errors.New(store.Misfit(next, job)) // the table stores it as another kind
@@ -96,7 +99,7 @@ func addSettings(c *schemas.Column, offered schemas.Column) {
 		offered.NoneOf = nil
 	}
 	schemas.AddStatuses(c, &offered)
-	if offered.KeepsText() && !c.KeepsText() {
+	if offered.KeepsText() && !c.KeepsText() || schemas.KeepsID(&offered) {
 		c.Keep = true
 	}
 	for _, alias := range offered.Aliases {
@@ -126,6 +129,10 @@ func describe(was, now *schemas.Schema) (lines []string) {
 	if now.History != nil && was.History == nil {
 		lines = append(lines, "history: earlier rows of all splits become inputs, and predictions can "+
 			"reveal them")
+	}
+	if schemas.HasTotals(now) && !schemas.HasTotals(was) {
+		lines = append(lines, "totals: rows are summed by "+now.History.By[0]+", whose ids are stored, "+
+			"and a step without rows counts as 0")
 	}
 	if now.Grow && !was.Grow {
 		lines = append(lines, "grow: imports may add values and widen ranges")
@@ -158,6 +165,7 @@ func traits(s *schemas.Schema, c schemas.Column) string {
 	add(c.Owner, "owner")
 	add(c.Group, "group")
 	add(c.Entity, "entity")
+	add(schemas.KeepsID(&c), "stores the ids")
 	add(c.Session, "session: stores the events of guests too")
 	add(c.Event, "event")
 	add(c.Search, "search: stores hashed words, which stay on the node")

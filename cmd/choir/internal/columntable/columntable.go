@@ -21,7 +21,8 @@ type Table struct {
 
 	Events bool `json:"-"` // whether the schema is that of an event log
 
-	drafted bool // false if the user wrote the schema
+	drafted  bool // false if the user wrote the schema
+	forecast bool // a drafted forecast has only inputs that are known in advance
 }
 
 // Role says what a schema does with a column.
@@ -81,12 +82,13 @@ func rank(a, b Column) int {
 func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
 	s := d.Schema
 	t := &Table{Label: s.Label, drafted: files != nil, Events: schemas.IsEventLog(s)}
+	t.forecast = t.drafted && schemas.IsForecast(s)
 	if files == nil {
 		files = declared(s)
 	}
 	for _, own := range files {
 		c := Column{Name: own.Name, Examples: own.Examples, Revealing: infer.Reveals(d, own.Name)}
-		if !math.IsNaN(own.Score) {
+		if !math.IsNaN(own.Score) && !schemas.HasLines(s) { // a score of lines says nothing of totals
 			c.Score = new(max(0, own.Score))
 		}
 		if k := schemas.ColumnIndex(s, own.Name); k >= 0 {
@@ -143,6 +145,12 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 	}
 	if label && schemas.IsForecast(s) {
 		details = append(details, "forecast "+s.History.Horizon+" ahead")
+	}
+	if h := s.History; schemas.HasTotals(s) {
+		add(label, "summed in steps of "+h.Step)
+		add(slices.Contains(schemas.EntityColumns(s, h.By[0]), own.Name), "identifies a series")
+		add(has[Input] && !slices.Contains(h.Plans, own.Name), "attribute")
+		add(slices.Contains(h.Plans, own.Name), "plan")
 	}
 	add(own.Zone != "", "zone "+own.Zone)
 	add(label && s.LabelDelay != "", "final after "+s.LabelDelay)
@@ -204,7 +212,7 @@ func (t *Table) Named(role Role) (names []string) {
 func (t *Table) Unconfirmed(confirmed []string) (inputs []Column) {
 	for _, c := range t.Columns {
 		same := func(name string) bool { return infer.SameName(name, c.Name) }
-		if c.Has(Input) && !c.Has(Key) && !slices.ContainsFunc(confirmed, same) {
+		if c.Has(Input) && !c.Has(Key) && !t.forecast && !slices.ContainsFunc(confirmed, same) {
 			inputs = append(inputs, c)
 		}
 	}

@@ -61,7 +61,7 @@ func TestDraftsChooseAHistory(t *testing.T) {
 		want, not     string // parts of the schema, the notes or the error; "|" separates those wanted
 	}{
 		"a node for each store": {file: sales, nodesBy: "store", not: "sku1",
-			want: "{by: [item], number: discount, horizon: 1d, step: 1d}|name: store, kind: category, categories: [s0, s1, s2], key: true"},
+			want: "{by: [item], horizon: 1d, step: 1d, totals: true}|name: store, kind: category, categories: [s0, s1, s2], key: true"},
 		"one node":        {file: sales, want: "by: [item+store]", not: "s1"},
 		"grouped nodes":   {file: seriesFile(101, 2, daily), nodesBy: "store", want: "by: [store+item]"},
 		"one series each": {file: seriesFile(3, 1, daily), nodesBy: "store", want: "by: [node]"},
@@ -75,7 +75,9 @@ func TestDraftsChooseAHistory(t *testing.T) {
 		"none": {file: sales, flags: DraftFlags{History: []string{"none"}}, want: "sku1", not: "history"},
 		"chosen": {file: sales, flags: DraftFlags{History: []string{"Store+item", "node"}},
 			want: "by: [store+item, node]"},
-		"absent zeros":   {file: gaps, nodesBy: "store", want: "forecasts may be far too high"},
+		"absent zeros": {file: gaps, nodesBy: "store", want: "count as 0", not: "too high"},
+		"a delay": {file: gaps, nodesBy: "store", flags: DraftFlags{LabelDelay: "2d", Keep: []string{"discount"}},
+			want: "far too high|number: discount|noise  # it varies", not: "totals: true"},
 		"gaps and zeros": {file: gaps + "2020-05-08,s0,sku0,1,1,0\n", want: "step: 1d", not: "too high"},
 		"closed days": {file: replace(sales, `.*[147],s[01],.*\n`, ""), nodesBy: "store",
 			want: "step: 1d", not: "too high"},

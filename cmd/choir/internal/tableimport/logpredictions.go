@@ -19,10 +19,11 @@ const keptSetting = "note: the table keeps %s: %v; to change that, run choir dat
 func keepLogSetting(
 	ctx context.Context, w io.Writer, table localnode.Data, schema *schemas.Schema, logs, rows bool,
 ) (*schemas.Schema, error) {
-	if schema.LogPredictions == logs || !schema.Keyed() && !rows {
+	canLog := func() bool { return schema.Keyed() || schemas.HasTotals(schema) }
+	if schema.LogPredictions == logs || !canLog() && !rows {
 		return schema, nil
 	}
-	if !schema.Keyed() { // the file predates the key, which a table with rows keeps
+	if !canLog() { // the file predates the key, which a table with rows keeps
 		declared, err := table.DeclaredSchema(ctx)
 		if err != nil {
 			return nil, err
@@ -30,7 +31,7 @@ func keepLogSetting(
 		schema, _ = schema.Join(declared)
 	}
 	fmt.Fprintf(w, keptSetting, "logPredictions", logs)
-	schema.LogPredictions = logs && schema.Keyed()
+	schema.LogPredictions = logs && canLog()
 	return schema, nil
 }
 

@@ -65,6 +65,10 @@ func derivations(s *schemas.Schema) []derivation {
 		add("baskets", "the items that were bought together, how often and how recently",
 			func(c schemas.Column) bool { return c.Owner || ofPurchase(c) }, s.Label)
 	}
+	if h := s.History; schemas.HasTotals(s) {
+		add("totals", "the sum for each "+h.By[0]+" and step of "+h.Step+", or 0 without rows", isTime,
+			append(schemas.EntityColumns(s, h.By[0]), s.Label)...)
+	}
 	if s.History != nil {
 		for _, entity := range s.History.By {
 			inputs := schemas.HistoryColumns(s, entity)

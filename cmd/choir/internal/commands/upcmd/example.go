@@ -19,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 	"choir.example/internal/present/format"
 	"choir.example/node"
 )
@@ -58,6 +59,9 @@ func predictExample(
 	// Skip the sample prediction if the node owner has disabled the node's prediction server or
 	// configured TLS for it.
 	if file.HTTP == "" || file.Certificate != "" {
+		return nil, nil
+	}
+	if schemas.HasTotals(schema) { // a fictitious item has no forecast
 		return nil, nil
 	}
 	address := file.URL() + "/v2/models/" + url.PathEscape(model)
@@ -107,6 +111,18 @@ func predictExample(
 		return nil, err
 	}
 	return e, nil
+}
+
+// predictArguments returns what follows the model in the usual `choir predict`. s may be nil.
+func predictArguments(s *schemas.Schema) string {
+	if !schemas.HasTotals(s) {
+		return "FILE > scored.csv"
+	}
+	text := fmt.Sprint("--next ", totals.Horizon(s.History))
+	if len(s.History.Plans) > 0 {
+		text += " plans.csv"
+	}
+	return text + " > forecast.csv"
 }
 
 // postEventCommand returns a command line that posts an event of the fictitious visitor.

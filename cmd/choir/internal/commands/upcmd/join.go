@@ -261,6 +261,7 @@ func (c *JoinCommand) printSummary(m *member) error {
 	if flags := m.Dialect.String(); flags != "" && c.File == "" {
 		dialect = "The first file is expected to have these format options: " + flags + "\n"
 	}
+	table, _ := m.table() // without a schema, the example is the general one
 	early, allTables := "", ""
 	if len(m.MoreJobs) > 0 {
 		allTables = " --all-tables"
@@ -272,8 +273,9 @@ func (c *JoinCommand) printSummary(m *member) error {
 		"url": m.config.URL(), "model": m.Model, "unit": unit},
 		"\nNode %s has joined, and serves predictions at %s. Its keys and data are in %s.\n%s\nThe "+
 			"node runs until you press Ctrl-C. In a second terminal, you can run:\n  choir data import%s "+
-			"FILE%[9]s\n  choir predict%[5]s %s FILE > scored.csv\n  choir node compare%[5]s %s\n\nThe "+
+			"FILE%[9]s\n  choir predict%[5]s %s %[10]s\n  choir node compare%[5]s %s\n\nThe "+
 			"node's rows are used for training from the job's next run.%[7]s\n\nTo run the node as a "+
 			"service, press Ctrl-C, and %[8]s",
-		m.Name, m.config.URL(), m.dir, dialect, flag, m.Model, early, install, allTables)
+		m.Name, m.config.URL(), m.dir, dialect, flag, m.Model, early, install, allTables,
+		predictArguments(table))
 }

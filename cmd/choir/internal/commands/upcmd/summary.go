@@ -31,6 +31,7 @@ type summary struct {
 	// RootKey is the path of the root key. It is omitted once the key has been moved away.
 	RootKey string `json:"root_key,omitempty"`
 
+	schema        *schemas.Schema // of the first job
 	opened        bool
 	combined      bool // true if the shops share one data file
 	severalTables bool
@@ -58,7 +59,7 @@ func (d *deployment) summarise(ctx context.Context) summary {
 	first := d.jobs[0]
 	sum := summary{Folder: d.dir(), Coordinator: d.address, Model: first.model, Job: first.status,
 		Nodes: []nodeLine{}, Awaited: d.awaitedParties(ctx), opened: d.state.Opened,
-		combined: d.shopsFile.Column() != "", severalTables: len(d.tableJobs()) > 1}
+		combined: d.shopsFile.Column() != "", severalTables: len(d.tableJobs()) > 1, schema: first.schema}
 	for _, j := range d.jobs {
 		sum.Jobs = append(sum.Jobs, jobLine{Name: j.jobOnDisk.Name, Model: j.model, Table: j.schema.Name,
 			Status: j.status, Nodes: []nodeLine{}, continuable: j.canStartEarly() && len(sum.Awaited) == 0})
@@ -228,8 +229,8 @@ func (s summary) printNext(b *bytes.Buffer) {
 		if s.severalTables {
 			importAt += " --all-tables"
 		}
-		fmt.Fprintf(b, "  choir predict %s%s FILE > scored.csv\n  choir data import%s FILE\n", s.Model,
-			s.predictAt(), importAt)
+		fmt.Fprintf(b, "  choir predict %s%s %s\n  choir data import%s FILE\n", s.Model,
+			s.predictAt(), predictArguments(s.schema), importAt)
 	}
 	for _, name := range s.Awaited {
 		fmt.Fprintf(b, "  choir invite %s\n", name)

@@ -63,11 +63,16 @@ func (t *terms) describeReleases(table *schemas.Schema) []string {
 	return lines
 }
 
-// describeImports says which rows the job's table holds back or replaces.
+// describeImports says what the job's table holds back, stores or replaces.
 func describeImports(table *schemas.Schema) (lines []string) {
 	if label := table.LabelColumn(); schemas.HasPending(label) {
 		lines = append(lines, "rows with a pending label are stored, but do not train ("+
 			rowsfile.ColumnValues(label)+")")
+	}
+	for _, c := range table.Columns {
+		if schemas.KeepsID(&c) {
+			lines = append(lines, "the ids in "+c.Name+" are stored to name forecasts, and stay on this node")
+		}
 	}
 	if schemas.MergesLines(table) {
 		lines = append(lines, schemas.ReplaceGroupsEffect(table))
@@ -82,7 +87,9 @@ func (j invitedJob) describeLog(table *schemas.Schema) []string {
 	}
 	lines := []string{"inputs and predictions are kept sealed on this node, for 90 days plus any " +
 		"label delay", "anyone who may predict can fill the log"}
-	if slices.ContainsFunc(table.Columns, func(c schemas.Column) bool { return c.Owner }) {
+	if schemas.HasTotals(table) {
+		lines = append(lines, "forecasts are logged by series, step and lead time")
+	} else if slices.ContainsFunc(table.Columns, func(c schemas.Column) bool { return c.Owner }) {
 		lines = append(lines, "only requests that name an owner or a stored key are logged")
 	}
 	if j.ownPolicy() == (node.Policy{}) {
