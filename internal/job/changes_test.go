@@ -61,3 +61,15 @@ func TestABacktestIsForOneHorizon(t *testing.T) {
 		t.Error(digest("1d"), digest("24h"), digest("7d"))
 	}
 }
+
+func TestABacktestIsForItsTotalsAndPlans(t *testing.T) {
+	seen := map[string]bool{}
+	for _, h := range []schemas.History{{}, {Totals: true}, {Totals: true, Plans: []string{"x"}}} {
+		h.By = []string{"node"}
+		seen[InputsDigest(&schemas.Schema{Label: "y", History: &h,
+			Columns: []schemas.Column{{Name: "y", Kind: schemas.Numeric}}})] = true
+	}
+	if len(seen) != 3 {
+		t.Error(seen)
+	}
+}

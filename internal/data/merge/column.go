@@ -118,7 +118,7 @@ func rule(c *schemas.Column) string {
 		return "true for listed values"
 	case c.Encoder != "":
 		return "a text for the encoder " + c.Encoder
-	case c.Keep:
+	case c.KeepsText():
 		return "a stored text"
 	}
 	return describe(c)
