@@ -52,7 +52,8 @@ func InputsDigest(s *schemas.Schema) string {
 		columns = append(columns, fmt.Sprint("history ", horizon, step))
 	}
 	if h := s.History; schemas.HasTotals(s) {
-		columns = append(columns, fmt.Sprintf("totals %q %q", h.By[0], slices.Sorted(slices.Values(h.Plans))))
+		columns = append(columns,
+			fmt.Sprintf("totals %q %q", h.By[0], slices.Sorted(slices.Values(h.Plans))))
 	}
 	slices.Sort(columns)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %q", s.Label, schemas.LabelDelay(s), columns))

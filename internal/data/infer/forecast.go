@@ -138,13 +138,13 @@ func (f *forecast) whyNoTotals(s *schemas.Schema, by []string, firstTime float64
 	return ""
 }
 
-// finish adapts a draft that has its history to forecasting.
-func (f *forecast) finish(d *Draft) error {
+// finish adapts a draft that has its history to forecasting. `before` is its schema without one.
+func (f *forecast) finish(d *Draft, before *schemas.Schema) error {
 	s := d.Schema
 	if f.set != nil {
 		f.ids = f.set.IDs
 		if s.LabelColumn().Kind == schemas.Numeric {
-			f.putSeriesFirst(d, f.seriesEntity(s, f.set))
+			f.putSeriesFirst(d, f.seriesEntity(before, f.set))
 		}
 	}
 	sparse := false

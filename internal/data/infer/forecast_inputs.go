@@ -57,7 +57,7 @@ func (d *Draft) dropInput(name, why string) {
 	d.Skipped.Warnings = slices.DeleteFunc(d.Skipped.Warnings, about)
 }
 
-// isConstant reports whether the rows of each id have one value, either strictly, or apart from a few
+// isConstant reports whether the rows of each id have one value, strictly or apart from a few
 // changes and empty cells. It visits the rows in the given order.
 func isConstant(cells []string, ids []int32, order []int) (strictly, nearly bool) {
 	const idsPerChange, pairsPerChange, pairsPerGap = 5, 20, 3
@@ -108,8 +108,8 @@ func (f *forecast) isSecondName(one *sharedColumn, entity string) bool {
 	})
 }
 
-// keepCalendar removes the parts of the time that are finer than the step. The month needs two years,
-// because it would otherwise memorise the trend.
+// keepCalendar removes the parts of the time that are finer than the step. The month needs two
+// years, because it would otherwise memorise the trend.
 func (f *forecast) keepCalendar(d *Draft) {
 	const twoYears = 699 * day // from the first to the last of 24 months, at least
 	s, times := d.Schema, sortedNumbers(f.when.sampled(schemas.Time))

@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// fitTotals gives the label the range of the totals, and keeps only the ids of the series. It reports
-// whether some steps of a series have no row.
+// fitTotals gives the label the range of the totals, and keeps only the ids of the series. It
+// reports whether some steps of a series have no row.
 func (f *forecast) fitTotals(d *Draft) (sparse bool) {
 	s, label := d.Schema, d.Schema.LabelColumn()
 	for i := range s.Columns {
@@ -63,7 +63,8 @@ func (f *forecast) sum(s *schemas.Schema) (sums map[[2]int]float64, steps int) {
 
 // steps numbers each row's step.
 func (f *forecast) steps(s *schemas.Schema) []int {
-	steps, periods := make([]int, len(f.times)), schemas.Periods{Days: int(f.step / day), Zone: s.Zone()}
+	steps := make([]int, len(f.times))
+	periods := schemas.Periods{Days: int(f.step / day), Zone: s.Zone()}
 	for i, t := range f.times {
 		if steps[i] = int(t / f.step.Seconds()); periods.Exist() {
 			steps[i], _ = periods.At(t)

@@ -74,7 +74,7 @@ func (c *collection) setHistory(all *drafter, out *Draft) error {
 	default:
 		*out = with
 		if h.Horizon != "" {
-			return f.finish(out)
+			return f.finish(out, s)
 		}
 	}
 	return nil

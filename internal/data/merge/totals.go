@@ -6,7 +6,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// mergeTotals gives the history totals and plans if any draft has totals. It needs the merged columns.
+// mergeTotals gives the history totals and plans if any draft has totals. Columns come first.
 func (m *merger) mergeTotals() {
 	summed := slices.DeleteFunc(slices.Clone(m.drafts),
 		func(d Source) bool { return !schemas.HasTotals(d.Schema) })

@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/data/infer"
 )
 
-// linesFile returns 60 days with six orders of two different items each. The label is the last column.
+// linesFile returns 60 days with six orders of two different items each. The label comes last.
 func linesFile(columns string) string {
 	rng, names, item := rand.New(rand.NewPCG(1, 2)), strings.Fields(columns), 0
 	header := strings.Join(names[:len(names)-1], ",") + ",back"
