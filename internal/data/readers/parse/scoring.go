@@ -68,7 +68,7 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 	}
 	for k := range s.Columns {
 		col := &s.Columns[k]
-		col.Required = col.Required && col.Feature()
+		col.Required = col.Required && col.Feature() && !isAttribute(&s, col)
 		needed := col.Feature() || col.Kind == schemas.Time && (readsTime(&s) ||
 			sc.history >= 0) || sc.history >= 0 && col.Name == s.Columns[sc.history].By
 		needed = needed || NamesEntity(&s, col.Name) || col.Kind == schemas.Time && s.History != nil
@@ -186,7 +186,7 @@ func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent [
 		c, found := &s.Columns[k], has[k]
 		switch {
 		case sc.unread[k], c.Part != "", k == sc.history,
-			raw && c.FromHistory, !raw && NamesEntity(s, c.Name),
+			raw && (c.FromHistory || isAttribute(s, c)), !raw && NamesEntity(s, c.Name),
 			!raw && c.Kind == schemas.Time && !readsTime(s):
 			continue
 		case sc.history >= 0 && c.Name == s.Columns[sc.history].By:
