@@ -92,7 +92,7 @@ func (o *rowReader) warn(l *Loader, path string, skipped validate.Skipped) {
 func (o *rowReader) readMature(l *Loader, key, path string) ([]schemas.Row, []int, error) {
 	rows, lines, err := o.read(l, key, path)
 	if err == nil && o.schema.History != nil {
-		err = o.fillHistory(l, key, path, rows, lines)
+		rows, lines, err = o.fillHistory(l, key, path, rows, lines)
 	}
 	if err != nil || o.schema.LabelDelay == "" {
 		return rows, lines, err
@@ -115,16 +115,17 @@ func (o *rowReader) readMature(l *Loader, key, path string) ([]schemas.Row, []in
 	return rows[:len(kept)], lines[:len(kept)], nil
 }
 
-// fillHistory computes the history features of a file, with one node for each owner.
+// fillHistory computes the history features of a file, with one node for each owner. It replaces
+// lines with their totals, each of which gets the line number of a row with the same owner.
 func (o *rowReader) fillHistory(
 	l *Loader, key, path string, rows []schemas.Row, lines []int,
-) error {
+) ([]schemas.Row, []int, error) {
 	var nodes []string
 	raw := datasets.LackHistory(o.schema, rows)
 	if o.by != "" {
 		owners, names, err := o.owners(path, o.by, lines, nil)
 		if err != nil && raw {
-			return err
+			return nil, nil, err
 		}
 		for _, owner := range owners {
 			nodes = append(nodes, names[owner])
@@ -134,8 +135,15 @@ func (o *rowReader) fillHistory(
 			"rows, but a real node has only its own; in an experiment, set data.by to the column that " +
 			"names each row's node"}})
 	}
+	if datasets.AreLines(o.schema, rows) {
+		examples, sources, err := o.history.Sum(o.schema, path, rows, nodes)
+		for i, source := range sources {
+			sources[i] = lines[source]
+		}
+		return examples, sources, setting.At(key, err)
+	}
 	_, err := o.history.Fill(o.schema, path, rows, nodes)
-	return setting.At(key, err)
+	return rows, lines, setting.At(key, err)
 }
 
 // encode replaces texts with embedding vectors in the columns that have an encoder.
@@ -185,7 +193,8 @@ func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines 
 	// test file.
 	all = []schemas.Row{}
 	err = o.withFile(key, path, func(f io.Reader, how readers.CSV) error {
-		skipped, err := o.format.Read(f, path, o.schema, how, func(line int, row schemas.Row) error {
+		s := datasets.ForLines(o.schema)
+		skipped, err := o.format.Read(f, path, s, how, func(line int, row schemas.Row) error {
 			all, lines = append(all, row), append(lines, line)
 			return nil
 		})

@@ -14,10 +14,14 @@ import (
 // FileHistory computes the history features of data files, as nodes would after an import. Each
 // file sees its own rows and those of the files before it, so fill a test file last. The zero value
 // is ready to use, for one schema.
-type FileHistory struct{ nodes map[string]*history.Index }
+type FileHistory struct {
+	nodes map[string]*history.Index
+	lines map[string][][]schemas.Row // with totals, the files of each node
+}
 
 // Fill sets the history features of a file's rows, unless the file brings its own. Read the rows
-// with readers.ForHistory. `nodes` names each row's node, and is nil if one node has all rows.
+// with readers.ForHistory and ForLines. `nodes` names each row's node, and is nil if one node has
+// all rows. With totals, a line gets the label and features of its total; Sum also yields the zeros.
 //
 // Fill returns a test for the rows that count only as events, because they have no final label.
 // Without history features it does nothing, and the test is always false.
@@ -30,6 +34,10 @@ func (h *FileHistory) Fill(
 	}
 	if nodes == nil {
 		nodes = make([]string, len(rows))
+	}
+	if schemas.HasTotals(s) {
+		h.fillTotals(s, rows, nodes)
+		return Unlabelled(s), nil
 	}
 	if h.nodes == nil {
 		h.nodes = map[string]*history.Index{}

@@ -5,8 +5,7 @@ import (
 	"encoding/csv"
 	"errors"
 	"io"
-	"maps"
-	"slices"
+	"math"
 	"strconv"
 
 	"choir.example/internal/data/datasets"
@@ -21,17 +20,24 @@ import (
 //
 // Entity ids must not leave this machine. They become running numbers rather than empty cells,
 // because an owner may be required, and groups and sequences must stay apart.
-func fillHistory(set *bytes.Buffer, path string, s *schemas.Schema, unlabelled bool) error {
+func fillHistory(
+	set *bytes.Buffer, path string, s *schemas.Schema, unlabelled bool, limit int,
+) error {
 	text, rows := bytes.Clone(set.Bytes()), map[int]schemas.Row{}
 	how := readers.CSV{Numbers: dialects.NumbersPoint, Unlabelled: true, AsIs: true}
-	_, err := how.Read(bytes.NewReader(text), path, s, func(line int, row schemas.Row) error {
-		rows[line] = row
+	var all []schemas.Row
+	lines := datasets.ForLines(s)
+	_, err := how.Read(bytes.NewReader(text), path, lines, func(line int, row schemas.Row) error {
+		rows[line], all = row, append(all, row)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	waiting, err := new(datasets.FileHistory).Fill(s, path, slices.Collect(maps.Values(rows)), nil)
+	if datasets.AreLines(s, all) {
+		return sumLines(set, path, s, all, limit)
+	}
+	waiting, err := new(datasets.FileHistory).Fill(s, path, all, nil)
 	if err != nil {
 		return err
 	}
@@ -39,7 +45,7 @@ func fillHistory(set *bytes.Buffer, path string, s *schemas.Schema, unlabelled b
 	in, out := csv.NewReader(bytes.NewReader(text)), csv.NewWriter(set)
 	defer out.Flush()
 	header, err := in.Read()
-	places, numbers := schemas.Places(s), map[float64]int{}
+	places, numbers := schemas.Places(s), runningNumbers{}
 	for cells := header; err == nil; cells, err = in.Read() {
 		line, _ := in.FieldPos(0)
 		row := rows[line]
@@ -49,13 +55,10 @@ func fillHistory(set *bytes.Buffer, path string, s *schemas.Schema, unlabelled b
 		for i := 0; row != nil && i < len(header); i++ {
 			k := schemas.FieldIndex(s, header[i])
 			switch c, value := &s.Columns[k], row[places[k]]; {
-			case c.FromHistory:
+			case c.FromHistory, c.Name == s.Label && schemas.HasTotals(s):
 				cells[i] = schemas.ToText(c, []float64{value})
 			case cells[i] != "" && parse.NamesEntity(s, c.Name):
-				if numbers[value] == 0 {
-					numbers[value] = len(numbers) + 1
-				}
-				cells[i] = strconv.Itoa(numbers[value])
+				cells[i] = numbers.of(value)
 			}
 		}
 		_ = out.Write(cells) // writing to a buffer cannot fail
@@ -64,4 +67,17 @@ func fillHistory(set *bytes.Buffer, path string, s *schemas.Schema, unlabelled b
 		return nil
 	}
 	return err
+}
+
+// runningNumbers numbers the hashes of ids from 1.
+type runningNumbers map[float64]int
+
+func (n runningNumbers) of(hash float64) string {
+	if math.IsNaN(hash) {
+		return ""
+	}
+	if n[hash] == 0 {
+		n[hash] = len(n) + 1
+	}
+	return strconv.Itoa(n[hash])
 }

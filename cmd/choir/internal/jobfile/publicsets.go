@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
@@ -92,14 +93,15 @@ func readSet(
 	how.Own = true
 	plain := &byteLimitWriter{remaining: maxCompressionRatio * limit, errFull: tooLargeError(path,
 		int64(limit))}
-	rows, _, err := format.Plain(bytes.NewReader(set), path, schema, how, plain)
+	rows, _, err := format.Plain(bytes.NewReader(set), path, datasets.ForLines(schema), how, plain)
 	if err == nil && schemas.HasHistoryColumns(schema) {
-		err = fillHistory(&plain.text, path, schema, how.Unlabelled)
+		err = fillHistory(&plain.text, path, schema, how.Unlabelled, limit)
 	}
 	switch {
 	case err == nil && rows == 0:
 		return nil, fmt.Errorf("%s has no rows", path)
-	case err == nil && plain.text.Len() > limit:
+	case err == nil && plain.text.Len() > limit,
+		err == nil && plain.text.Len() > limit/2 && schemas.HasTotals(schema): // two sets fit
 		return compress(plain.text.Bytes(), path, limit)
 	}
 	return plain.text.Bytes(), err

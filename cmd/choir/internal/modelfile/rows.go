@@ -18,7 +18,7 @@ import (
 // table holds the rows of a data file.
 type table struct {
 	rows  []schemas.Row
-	lines []int // line number of each row
+	lines []int // line number of each row; 0 for a total
 	// `mapping` describes how the schema's columns map to the inputs of an imported model. With
 	// --answers, it lists only the category columns that the model reads as numbers
 	// (mapping.Codes).
@@ -36,9 +36,34 @@ func (s Source) Rows(
 	return all.rows, err
 }
 
+// read returns the examples of a file. It sums lines into totals, unless --answers has a prediction
+// for each line.
 func (s Source) read(
 	t *cli.Terminal, path string, schema *schemas.Schema, unlabelled bool,
+) (table, error) {
+	all, err := s.parse(t, path, schema, unlabelled)
+	if err != nil {
+		return all, err
+	}
+	if datasets.AreLines(schema, all.rows) && (s.Answers == "" || unlabelled) {
+		rows, _, err := new(datasets.FileHistory).Sum(schema, path, all.rows, nil)
+		return table{rows: rows, lines: make([]int, len(rows))}, err
+	}
+	waiting, err := new(datasets.FileHistory).Fill(schema, path, all.rows, nil)
+	if err != nil || unlabelled {
+		return all, err
+	}
+	if s.Answers != "" { // every labelled row has a prediction to compare
+		waiting = datasets.Unlabelled(schema)
+	}
+	return all.without(waiting, path)
+}
+
+// parse returns the rows of a file as they are.
+func (s Source) parse(
+	t *cli.Terminal, path string, schema *schemas.Schema, unlabelled bool,
 ) (all table, _ error) {
+	schema = datasets.ForLines(schema)
 	format, how, err := s.ReadOptions("")
 	if err != nil {
 		return all, err
@@ -66,17 +91,7 @@ func (s Source) read(
 		err = fmt.Errorf("%s has no rows", path)
 	}
 	rowsfile.PrintSkipped(t, skipped)
-	if err != nil {
-		return all, err
-	}
-	waiting, err := new(datasets.FileHistory).Fill(schema, path, all.rows, nil)
-	if err != nil || unlabelled {
-		return all, err
-	}
-	if s.Answers != "" { // every labelled row has a prediction to compare
-		waiting = datasets.Unlabelled(schema)
-	}
-	return all.without(waiting, path)
+	return all, err
 }
 
 // without returns the table without the rows that wait for their label.
@@ -97,7 +112,10 @@ func (t table) without(waiting func(schemas.Row) bool, path string) (kept table,
 func (s Source) RowsInFileOrder(
 	t *cli.Terminal, path string, schema *schemas.Schema,
 ) ([]schemas.Row, error) {
-	all, err := s.read(t, path, schema, true)
+	all, err := s.parse(t, path, schema, true)
+	if err == nil {
+		_, err = new(datasets.FileHistory).Fill(schema, path, all.rows, nil)
+	}
 	if err == nil {
 		all, err = all.inFileOrder(path, schema)
 	}

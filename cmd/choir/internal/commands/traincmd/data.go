@@ -140,12 +140,19 @@ func (r *rowReader) readFile(path string, schema *schemas.Schema) (rows []schema
 		how.Bad = r.bad.Of(path)
 	}
 	how = readers.ForHistory(how, schema)
-	skipped, err := format.Read(f, path, schema, how, func(_ int, row schemas.Row) error {
+	lines := datasets.ForLines(schema)
+	skipped, err := format.Read(f, path, lines, how, func(_ int, row schemas.Row) error {
 		rows = append(rows, row)
 		return nil
 	})
 	if err != nil {
 		return nil, err
+	}
+	if datasets.AreLines(schema, rows) {
+		r.skipped = append(r.skipped, skipped)
+		zone := cmp.Or(r.skipped[0].Zone, schema.Zone())
+		rows, _, err = r.history.Sum(schema.WithZone(zone), path, rows, nil)
+		return rows, err
 	}
 	waiting, err := r.history.Fill(schema, path, rows, nil)
 	if err != nil {
