@@ -21,7 +21,7 @@ type FileHistory struct {
 
 // Fill sets the history features of a file's rows, unless the file brings its own. Read the rows
 // with readers.ForHistory and ForLines. `nodes` names each row's node, and is nil if one node has
-// all rows. With totals, a line gets the label and features of its total; Sum also yields the zeros.
+// all rows. With totals, a line gets the label and features of its total; Sum also yields zeros.
 //
 // Fill returns a test for the rows that count only as events, because they have no final label.
 // Without history features it does nothing, and the test is always false.

@@ -47,7 +47,8 @@ func TestFilesYieldTheirOwnTotals(t *testing.T) {
 		rows, _, err = h.Sum(s, "test", read(c.test), nil)
 		expect(name, rows, err, c.want...)
 	}
-	rows, sources, err := new(FileHistory).Sum(s, "f", read(train), []string{"a", "a", "b", "b", "b", "b"})
+	rows, sources, err := new(FileHistory).Sum(s, "f", read(train),
+		[]string{"a", "a", "b", "b", "b", "b"})
 	if expect("two nodes", rows, err, 5, 0, 10, 4); !slices.Equal(sources, []int{0, 2, 2, 2}) {
 		t.Errorf("sources %v", sources)
 	}

@@ -44,7 +44,8 @@ func TestAFileToScoreMayOmitAttributesButNotPlans(t *testing.T) {
 	s := datatest.SchemaOf(t, `{"name":"s","unit":"line","label":"y","history":{"by":["item","brand"],
 		"horizon":"1d","step":"1d","totals":true,"plans":["offer"]},"columns":[
 		{"name":"price","kind":"numeric","max":9,"required":true},{"name":"offer","kind":"boolean"},
-		{"name":"item","kind":"key","entity":true,"keep":true},{"name":"brand","kind":"key","entity":true},
+		{"name":"item","kind":"key","entity":true,"keep":true},
+		{"name":"brand","kind":"key","entity":true},
 		{"name":"at","kind":"time"},{"name":"y","kind":"numeric","max":9}]}`).WithoutKeys()
 	for _, file := range []string{"item,at\na,2025-01-01\n", `{"item":"a","at":"2025-01-01"}`} {
 		var price float64

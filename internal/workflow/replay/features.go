@@ -14,7 +14,8 @@ import (
 // or their label delay ends. The replay therefore computes the history features of its requests,
 // and sends them as inputs.
 
-// features computes the history features of one node's rows. It is nil for a schema without them.
+// features computes the history features of one node's rows. It is nil for a schema without them,
+// and for totals.
 type features struct {
 	job    *schemas.Schema
 	recipe *history.Recipe
@@ -22,7 +23,7 @@ type features struct {
 }
 
 func newFeatures(table *schemas.Schema) *features {
-	if table.History == nil {
+	if table.History == nil || table.History.Totals {
 		return nil
 	}
 	job := table.WithoutKeys()

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 	"choir.example/simulate/federation"
@@ -59,6 +60,8 @@ type File struct {
 	// first is the index of the first period whose predictions are evaluated. Earlier periods are
 	// used only for training.
 	first int
+	// stepStart is nil unless the schema has totals; see totals.StepStarts.
+	stepStart func(time float64, ahead int) float64
 }
 
 // ScoredPeriods returns the number of periods whose predictions the replay evaluates. It excludes
@@ -101,6 +104,12 @@ func Read(s Source) (*File, error) {
 		return nil, err
 	}
 	f.Skipped.Warnings = append(f.Skipped.Warnings, warning...)
+	if schemas.HasTotals(s.Schema) { // the lines of a step stay together
+		f.stepStart = totals.StepStarts(s.Schema)
+		for i := range rows {
+			rows[i].time = f.stepStart(rows[i].time, 0)
+		}
+	}
 	oldest, newest := rows[0].time, rows[len(rows)-1].time
 	f.calendar, err = newCalendar(s.Every, dates, s.Schema.Zone(), oldest, newest)
 	if err != nil {
@@ -343,6 +352,8 @@ func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 				f.periods[len(f.periods)-1].Name))
 	case f.ScoredPeriods() > maxPeriods:
 		return errTooManyPeriods
+	case f.stepStart != nil:
+		return f.sumPeriods(rows, nodes, indexes)
 	}
 	return nil
 }

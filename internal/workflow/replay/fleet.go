@@ -41,6 +41,7 @@ type Member struct {
 
 	customers customers // purchase histories, for a recommender
 	features  *features
+	lastLine  Row // see overlap
 }
 
 // queries builds the queries for rows that the node is about to receive, and remembers those rows.

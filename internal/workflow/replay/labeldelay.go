@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 	"choir.example/internal/usererr"
 )
 
@@ -26,6 +27,9 @@ func checkLabelDelay(s Source) error {
 
 // due returns the time at which the label of a row with the given time becomes known.
 func (f *File) due(time float64) float64 {
+	if f.stepStart != nil { // counts steps, because days and months vary in length
+		return f.stepStart(time, totals.Horizon(f.source.Schema.History)-1)
+	}
 	delay := arrivalDelay(f.source.Schema)
 	if delay == 0 {
 		return time
@@ -57,10 +61,18 @@ func (b Batch) arriving(node int) []Row {
 	return b.Rows[node]
 }
 
+// learned returns the examples that a node gains at the end of the period.
+func (b Batch) learned(node int) []Row {
+	if b.totals != nil {
+		return b.totals[node].arrived
+	}
+	return b.arriving(node)
+}
+
 // deliver imports the rows that arrive at a node in a period. Their labels are final, although the
 // file that holds them has no newer rows.
 func (f *Fleet) deliver(ctx context.Context, node int, b Batch) error {
-	err := f.Import(ctx, node, b.Name, b.arriving(node))
+	err := f.Import(ctx, node, b.Name, f.Members[node].overlap(f.table, b.arriving(node)))
 	if err == nil && f.table.schema.LabelDelay != "" {
 		_, err = f.Node(f.Members[node].Name).Store().Complete(ctx, f.Now())
 	}

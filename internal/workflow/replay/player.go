@@ -18,6 +18,7 @@ type Batch struct {
 	times [][]float64 // parallel to Rows, if they come from a File
 	// matured holds the rows whose label delay ends in this period. It is nil without a delay.
 	matured [][]Row
+	totals  []periodTotals // by node; if not nil, these are scored instead of Rows
 }
 
 // Player replays historical rows on a Fleet, one time period after another. It records the
@@ -86,7 +87,11 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period, error) {
 	scored := &Period{Name: batch.Name, x: batch.x, answers: make([][]*answer, len(batch.Rows))}
 	for node, rows := range batch.Rows {
-		scored.Rows += len(rows)
+		if batch.totals != nil {
+			scored.Rows += len(batch.totals[node].queries)
+		} else {
+			scored.Rows += len(rows)
+		}
 		if p.events != nil {
 			if err := p.playEvents(ctx, node, rows, &scored.Scores); err != nil {
 				return nil, err
@@ -125,6 +130,12 @@ func (p *Player) record(
 	if err != nil {
 		return nil, err
 	}
+	var times []float64
+	if batch.totals != nil {
+		queries, times = batch.totals[node].queries, batch.totals[node].times
+	} else if batch.times != nil {
+		times = batch.times[node]
+	}
 	served, pending, err := p.predict(ctx, node, queries, p.first.repeats)
 	if err != nil || p.orders != nil { // its predictions for single rows only carry the feedback
 		return pending, err
@@ -140,8 +151,8 @@ func (p *Player) record(
 		}
 		q.features = nil // frees the memory
 		a := &answer{query: q, by: [models]prediction{served[i], first}}
-		if batch.times != nil {
-			a.time = batch.times[node][i]
+		if times != nil {
+			a.time = times[i]
 		}
 		into.answers[node] = append(into.answers[node], a)
 	}

@@ -34,7 +34,7 @@ type Config struct {
 	Encoders map[string][]byte         // files of the job's encoders, by digest
 	// Feedback selects how a period's rows reach the nodes after the nodes have made predictions
 	// for them. If it is true, the labels are sent as feedback on the predictions. Otherwise the
-	// rows are imported.
+	// rows are imported, as the lines of totals always are.
 	Feedback     bool
 	Coordinators int           // number of coordinators; 0 means 1
 	Log          *slog.Logger  // logger for nodes and coordinators; may be nil
@@ -49,6 +49,7 @@ func (c Config) trainsBaskets() bool { return jobspec.Declare(c.Job.Spec).Family
 
 // Run replays a whole file. It removes the nodes' directories before it returns.
 func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
+	c.Feedback = c.Feedback && !schemas.HasTotals(f.source.Schema)
 	if c.Feedback && arrivalDelay(f.source.Schema) > 0 {
 		return nil, usererr.Usage("--feedback cannot be used with a label delay or a horizon of "+
 			"several steps, because nodes keep their predictions for only a day", "omit --feedback")

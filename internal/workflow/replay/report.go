@@ -15,7 +15,10 @@ import (
 
 // Summary describes in one line how the rows were replayed.
 func (r *Result) Summary() string {
-	way := "imports"
+	way, unit := "imports", "row"
+	if r.Totals {
+		unit = "total"
+	}
 	if r.Feedback {
 		way = "feedback"
 	} else if r.Events != nil {
@@ -24,7 +27,7 @@ func (r *Result) Summary() string {
 	return fmt.Sprintf(
 		"%s: %s to train the first model, then %s in %s (by column %s, starting at %s, every %s), "+
 			"delivered as %s to %s",
-		r.Label, format.Count(r.FirstRows, "row"), format.Count(r.Rows, "row"),
+		r.Label, format.Count(r.FirstRows, "row"), format.Count(r.Rows, unit),
 		format.Count(len(r.Periods), "period"), r.Time, r.Periods[0].Name, r.Every, way,
 		format.Count(r.Nodes, "node"))
 }

@@ -18,6 +18,7 @@ type Result struct {
 	Coordinators int    `json:"coordinators"`
 	NodesBy      string `json:"nodes_by,omitempty"`
 	Feedback     bool   `json:"feedback"`
+	Totals       bool   `json:"totals,omitempty"` // Scores.Rows counts totals, not lines
 	Seed         uint64 `json:"seed"`
 	Metric       string `json:"metric"` // key of the main metric, such as log_loss
 
@@ -87,7 +88,8 @@ func (p *Player) result(f *File, c Config) (*Result, error) {
 	r := &Result{Label: f.table.schema.Label, Time: f.source.Time, Every: f.calendar.every,
 		Nodes: len(f.nodes), NodesBy: f.source.NodesBy, Feedback: c.Feedback, Seed: f.source.Seed,
 		Coordinators: len(p.Coordinators()), axisLabel: f.calendar.axisLabel(f.source.Time),
-		FirstRun: p.firstRun, Periods: p.periods, Releases: int(p.LatestRelease)}
+		FirstRun: p.firstRun, Periods: p.periods, Releases: int(p.LatestRelease),
+		Totals: f.stepStart != nil}
 	r.addActivity(p.firstRun)
 	for _, one := range p.periods {
 		r.addActivity(one.Activity)

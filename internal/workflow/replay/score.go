@@ -61,6 +61,7 @@ func (p *Player) newGrader(f *File) (_ *grader, err error) {
 	frequencies.Add(all)
 	for _, period := range p.periods {
 		for _, a := range slices.Concat(period.answers...) {
+			g.labels.add(a.Row[g.table.label]) // a total may exceed every line
 			g.labels.addPrediction(a.by[servedModel])
 			g.labels.addPrediction(a.by[frozenModel])
 		}
@@ -103,7 +104,7 @@ func (p *Player) scoreRows(f *File, r *Result) error {
 			byPeriod = append(byPeriod, g.scorePeriod(p.periods[i-f.first], total))
 		}
 		for node, n := range g.nodes {
-			n.known.Add(g.labelled(batch.arriving(node)...))
+			n.known.Add(g.labelled(batch.learned(node)...))
 		}
 	}
 	origins, baselines := scorecard.Origins{Schema: g.schema()}, make([][]scorecard.Scores, r.Nodes)

@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/data/totals"
 )
 
-// sumLines rewrites a public set of lines as their totals. Zeros and features make those much larger
+// sumLines rewrites a public set of lines as their totals. Zeros and features make those larger
 // than the file, so it keeps a random sample of at most limit bytes.
 func sumLines(
 	set *bytes.Buffer, path string, s *schemas.Schema, lines []schemas.Row, limit int,

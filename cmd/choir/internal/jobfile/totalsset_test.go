@@ -19,10 +19,12 @@ func TestPublicSetHasTotalsButNoIDs(t *testing.T) {
 		}
 	}
 	dir := datatest.Directory(t, map[string]string{"lines.csv": lines, "schema.yaml": `
-{name: s, unit: line, label: sold, history: {by: [item, brand], horizon: 1d, step: 1d, totals: true},
+{name: s, unit: line, label: sold,
+ history: {by: [item, brand], horizon: 1d, step: 1d, totals: true},
  columns: [{name: order, group: true}, {name: customer, owner: true}, {name: item, entity: true},
   {name: brand, entity: true}, {name: at, kind: time, zone: Asia/Tokyo},
-  {name: note, kind: text, length: 4, buckets: 64, words: 1}, {name: sold, kind: numeric, max: 9}]}`})
+  {name: note, kind: text, length: 4, buckets: 64, words: 1},
+  {name: sold, kind: numeric, max: 9}]}`})
 	s, err := rowsfile.ReadSchema(filepath.Join(dir, "schema.yaml"))
 	if err != nil {
 		t.Fatal(err)

@@ -167,6 +167,9 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 	if c.Schema != "" {
 		rowsfile.PrintSkipped(t, file.Skipped)
 	}
+	if c.Feedback && schemas.HasTotals(source.Schema) {
+		fmt.Fprintln(t.Err, "note: --feedback has no effect, because totals come from imported lines")
+	}
 	if file.Undated > 0 {
 		fmt.Fprintf(t.Err, "warning: rows skipped because they have no time value: %d\n", file.Undated)
 	}

@@ -1,0 +1,174 @@
+package replay
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"time"
+
+	"choir.example/internal/data/growth"
+	"choir.example/internal/data/history"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
+)
+
+// With schemas.History.Totals, nodes receive lines, but the replay scores totals. Each total is
+// forecast once, at the lead time that package totals draws. Lines reach their node a horizon
+// late, so no model has trained on a step after the origin of its forecast.
+
+// periodTotals holds one node's totals in one period.
+type periodTotals struct {
+	queries []query
+	times   []float64 // parallel to queries
+	arrived []Row     // the totals of the lines that the node receives
+}
+
+// sumPeriods sets Batch.totals in every period. indexes[i] is the calendar index of period i.
+func (f *File) sumPeriods(rows []timedRow, nodes, indexes []int) error {
+	lines := make([][]timedRow, len(f.nodes))
+	for i, r := range rows {
+		lines[nodes[i]] = append(lines[nodes[i]], r)
+	}
+	for i := range f.periods {
+		f.periods[i].totals = make([]periodTotals, len(f.nodes))
+	}
+	for node := range f.nodes {
+		err := f.eachTotal(lines[node], func(q query, start float64) {
+			// The zeros of a period without lines join the period before it.
+			next, _ := slices.BinarySearch(indexes, f.calendar.index(start)+1)
+			own := &f.periods[next-1].totals[node]
+			own.queries, own.times = append(own.queries, q), append(own.times, start)
+			if at, _ := slices.BinarySearch(indexes, f.calendar.index(f.due(start))); at < len(indexes) {
+				own = &f.periods[at].totals[node]
+				own.arrived = append(own.arrived, q.Row)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	// An unfinished last step has nothing to score.
+	for f.ScoredPeriods() > 1 && !slices.ContainsFunc(f.periods[len(f.periods)-1].totals,
+		func(t periodTotals) bool { return t.queries != nil }) {
+		f.periods = f.periods[:len(f.periods)-1]
+	}
+	return nil
+}
+
+// eachTotal passes the query for each total of one node to `each`, with the start of its step.
+func (f *File) eachTotal(lines []timedRow, each func(q query, start float64)) error {
+	t := f.table
+	job, rows, err := t.parseLines(lines)
+	if err != nil {
+		return err
+	}
+	table, recipe := totals.Of(job, time.Now(), rows), totals.NewRecipe(job)
+	attributes := map[*totals.Series][]timedRow{}
+	for i, row := range rows {
+		series, _ := recipe.Locate(table, row)
+		attributes[series] = t.appendAttributes(attributes[series], lines[i])
+	}
+	setPlans, features := t.planSetter(job, lines, rows), history.NewRecipe(job).Features
+	date, label := slices.Index(t.columns, timeColumn(job)), job.LabelColumn()
+	at, _ := job.Place(timeColumn(job))
+	for _, row := range recipe.Examples(table) {
+		series, step := recipe.Locate(table, row)
+		all, issued := attributes[series], f.stepStart(row[at], 1-recipe.Lead(row))
+		known := sort.Search(len(all), func(i int) bool { return all[i].time >= issued })
+		q := query{Row: slices.Clone(all[max(known-1, 0)].Row), features: slices.Clone(features(row)),
+			naive: new(recipe.Naive(table, row))}
+		// As elsewhere in a replay, a label above the schema's range counts in full.
+		q.Row[t.label] = schemas.ToText(label, []float64{max(table.Total(series, step), label.Min)})
+		q.Row[date] = table.Date(step)
+		setPlans(q.Row, row)
+		each(q, f.stepStart(row[at], 0))
+	}
+	return nil
+}
+
+// parseLines reads lines as rows of a job that has all their categories. Labels are not clamped.
+func (t *table) parseLines(lines []timedRow) (job *schemas.Schema, rows []schemas.Row, _ error) {
+	var groups []int
+	for _, entity := range t.schema.History.By[1:] {
+		groups = append(groups, t.indexesOf(entity)...)
+	}
+	g, first := growth.New(schemas.WithHistoryColumns(t.schema)), map[string]Row{}
+	for _, line := range lines {
+		// A series stays in its first groups, because a later move must not change earlier features.
+		r, id := slices.Clone(line.Row), line.join(t.series)
+		if first[id] == nil {
+			first[id] = r
+		}
+		for _, i := range groups {
+			r[i] = first[id][i]
+		}
+		rows = append(rows, make(schemas.Row, g.Schema().Values()))
+		if err := t.parse(g, r, rows[len(rows)-1]); err != nil {
+			return nil, nil, err
+		}
+	}
+	*g.Schema().LabelColumn() = *t.schema.LabelColumn()
+	return g.Schema(), rows, nil
+}
+
+// appendAttributes extends the versions of a series' ids and attributes, if a line changes them.
+func (t *table) appendAttributes(versions []timedRow, line timedRow) []timedRow {
+	old := make(Row, len(t.columns))
+	if versions != nil {
+		old = versions[len(versions)-1].Row
+	}
+	next := slices.Clone(old)
+	for i, name := range t.columns {
+		c := &t.schema.Columns[schemas.ColumnIndex(t.schema, name)]
+		if i != t.label && (c.Feature() || c.Entity) {
+			next[i] = cmp.Or(line.Row[i], old[i])
+		}
+	}
+	if versions != nil && slices.Equal(old, next) {
+		return versions
+	}
+	return append(versions, timedRow{Row: next, time: line.time})
+}
+
+// planSetter returns a function that copies the plans of a total to its query. It takes their texts
+// from the lines, because a plan may be hashed.
+func (t *table) planSetter(
+	job *schemas.Schema, lines []timedRow, rows []schemas.Row,
+) func(Row, schemas.Row) {
+	type plan struct {
+		field, place int
+		texts        map[float64]string
+	}
+	var plans []plan
+	for _, name := range job.History.Plans {
+		p := plan{field: slices.Index(t.columns, name), texts: map[float64]string{}}
+		p.place, _ = job.Place(name)
+		for i, line := range lines {
+			if text := line.Row[p.field]; text != "" {
+				p.texts[rows[i][p.place]] = text
+			}
+		}
+		plans = append(plans, p)
+	}
+	return func(r Row, total schemas.Row) {
+		for _, p := range plans {
+			r[p.field] = p.texts[total[p.place]]
+		}
+	}
+}
+
+// overlap starts an import with the last line of the previous one, as overlapping exports do. The
+// node then knows that nothing was sold between the two.
+func (m *Member) overlap(t *table, lines []Row) []Row {
+	if len(lines) == 0 || !schemas.HasTotals(t.schema) {
+		return lines
+	}
+	if m.lastLine != nil {
+		lines = append([]Row{m.lastLine}, lines...)
+	}
+	m.lastLine = slices.Clone(lines[len(lines)-1])
+	if !t.schema.Keyed() && !t.schema.ReplaceGroups { // this table stores the line again
+		m.lastLine[t.label] = "0"
+	}
+	return lines
+}

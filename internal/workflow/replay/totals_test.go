@@ -1,0 +1,116 @@
+package replay
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
+)
+
+const linesSchema = `{name: s, unit: line, label: sold, grow: true,
+ history: {by: [item, brand], step: 1d, horizon: 3d, totals: true, plans: [offer]},
+ columns: [{name: at, kind: time, zone: America/New_York}, {name: item, entity: true},
+  {name: brand, entity: true}, {name: price, kind: numeric, max: 9}, {name: offer, kind: boolean},
+  {name: sold, kind: numeric, max: 50}]}`
+
+// dateOf counts days from a Monday. The clocks go back on day 34.
+func dateOf(day int) string {
+	return time.Date(1999, 9, 27+day, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
+}
+
+// readLines reads 41 days on which 12 items sell 9 - 3 units each, except on Sundays. From day
+// `change`, their sales, prices and brands differ.
+func readLines(t *testing.T, schema string, change, from int) *File {
+	text := "at,item,brand,price,offer,sold\n"
+	for day := range 41 {
+		for item := 0; item < 12 && day%7 != 6; item++ {
+			for _, sold := range []int{9, -3} {
+				more := min(day/change, 1) * item
+				text += fmt.Sprintf("%s,i%d,b%d,%[3]d,%t,%d\n", dateOf(day), item, more, day%5 == 0, sold+more)
+			}
+		}
+	}
+	s, _ := readJob(t, schema, "")
+	f, err := Read(Source{File: strings.NewReader(text), Schema: s, Nodes: 2, From: dateOf(from)})
+	must(t, err)
+	return f
+}
+
+func TestTotalsReadNothingAfterTheirOrigin(t *testing.T) {
+	const change = 30
+	same, changed := readLines(t, linesSchema, 99, 20), readLines(t, linesSchema, change, 20)
+	inputs := func(q query) string { return fmt.Sprint(q.Row[:5], q.features, *q.naive) }
+	arrived, zeros := "", 0
+	for i, b := range same.periods {
+		for k, q := range b.totals[1].queries {
+			day := 0
+			for dateOf(day) < q.Row[0] {
+				day++
+			}
+			origin := day - int(q.features[0])
+			if other := changed.periods[i].totals[1].queries[k]; arrived >= dateOf(origin+1) ||
+				(inputs(q) == inputs(other)) != (origin < change) {
+				t.Fatalf("the node has %s, and forecasts\n%s\n%s", arrived, inputs(q), inputs(other))
+			}
+			if day%7 == 6 && q.Row[5] == "0" {
+				zeros++
+			} else if q.Row[5] != "6" || (q.Row[4] == "TRUE") != (day%5 == 0) {
+				t.Fatalf("wrong total or plan: %v", q.Row)
+			}
+		}
+		for _, line := range b.arriving(1) {
+			arrived = line[0]
+		}
+	}
+	if zeros != 5*6 || !strings.HasPrefix(arrived, dateOf(38)) {
+		t.Errorf("%d zeros; the last line to arrive is of %s", zeros, arrived)
+	}
+}
+
+const fewTrees = "architecture: {name: trees, trees: 10, depth: 3}"
+
+func TestReplayOfTotals(t *testing.T) {
+	tier.Long.Require(t)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(26 * 366 * Day)
+		_, job := readJob(t, linesSchema, fewTrees)
+		r, err := Run(testseed.Context(t), readLines(t, linesSchema, 99, 33),
+			Config{Job: job, Feedback: true})
+		must(t, err)
+		if r.Rows != 8*12 || r.Feedback || r.Baseline["rmse"] > 1e-3 || r.Served["rmse"] > 1 {
+			t.Errorf("%s: %v", r.Summary(), r.MetricRows())
+		}
+	})
+}
+
+// No period has a Sunday. The overlap of imports must cover it, and must not count a line twice.
+func TestNodesKnowTheDaysBetweenImports(t *testing.T) {
+	tier.Long.Require(t)
+	for _, key := range []string{"grow:", "replaceGroups: true, grow:"} {
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(26 * 366 * Day)
+			text := strings.NewReplacer("grow:", key, ", plans: [offer]", "").Replace(linesSchema)
+			ctx := testseed.Context(t)
+			schema, job := readJob(t, text, fewTrees)
+			f := readLines(t, text, 99, 33)
+			p, err := NewPlayer(ctx, schema, f.nodes, Config{Job: job})
+			must(t, err)
+			defer p.Close()
+			must(t, p.Begin(ctx, f.periods[:f.first]))
+			var forecast any
+			must(t, p.call(ctx, 1, "/forecast", nil, &forecast))
+			if strings.Contains(fmt.Sprint(forecast), "no import covers") {
+				t.Errorf("%s %v", key, forecast)
+			}
+			last := query{Row: Row{dateOf(31), "i11", "", "", "FALSE", ""}}
+			served, _, err := p.predict(ctx, 1, []query{last}, false)
+			if err != nil || served[0].values[0] < 5 || served[0].values[0] > 7 {
+				t.Errorf("%s the forecast is %v, want 6; error %v", key, served, err)
+			}
+		})
+	}
+}
