@@ -104,7 +104,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if schemas.IsEventLog(own) {
 		return nil, errEventFeedback(own)
 	}
-	if schemas.HasTotals(m.Schema) && (sumsOrders(m.Schema) || !isKeyedByTime(own)) {
+	if schemas.HasTotals(m.Schema) && schemas.HasLines(own) {
 		return nil, errLineFeedback(own)
 	}
 	examples := s.rowsForStore(p, own)

@@ -3,7 +3,6 @@ package inference
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
 	"choir.example/internal/data/schemas"
@@ -42,12 +41,6 @@ func checkHistoryKeys(own *schemas.Schema, outcomes []outcome) (warning string, 
 // not cached: they take no feedback, and an erasure would count them as rows without an owner.
 func sumsOrders(s *schemas.Schema) bool {
 	return schemas.HasTotals(s) && schemas.CustomerColumn(s) != ""
-}
-
-// isKeyedByTime reports whether an imported total would replace the feedback for its step.
-func isKeyedByTime(own *schemas.Schema) bool {
-	return slices.ContainsFunc(own.Columns,
-		func(c schemas.Column) bool { return c.Key && c.Kind == schemas.Time })
 }
 
 func errLineFeedback(s *schemas.Schema) error {

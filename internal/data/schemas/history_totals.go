@@ -11,6 +11,13 @@ import (
 // HasTotals reports whether a schema's examples are totals per step; see History.Totals. s may be nil.
 func HasTotals(s *Schema) bool { return s != nil && s.History != nil && s.History.Totals }
 
+// HasLines reports whether a schema with totals stores order lines. Rows that are totals already
+// have their time in the key.
+func HasLines(s *Schema) bool {
+	return HasTotals(s) &&
+		!slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Kind == Time && c.Key })
+}
+
 // IsTotalsStep reports whether rows can be summed by steps of this length.
 func IsTotalsStep(step time.Duration) bool {
 	return step > 0 && step%time.Hour == 0 && (dayLength%step == 0 || step%dayLength == 0)
@@ -81,8 +88,8 @@ func (s *Schema) checkTotals() error {
 	case label.Kind != Numeric || label.LongTail || HasPending(label):
 		return fmt.Errorf("totals requires that the label %s is numeric, without longTail or pending",
 			s.Label)
-	case s.LabelDelay != "" || h.Number != "" || s.Gathers():
-		return errors.New("totals cannot be combined with labelDelay, number or a derived sequence")
+	case s.LabelDelay != "" || h.Number != "":
+		return errors.New("totals cannot be combined with labelDelay or number")
 	}
 	for i, name := range h.Plans {
 		k := s.column(name)
@@ -97,8 +104,8 @@ func (s *Schema) checkTotals() error {
 		case c.Owner && c.Required:
 			return fmt.Errorf("totals must include the lines of guests; remove required from column %s",
 				c.Name)
-		case c.Encoder != "":
-			return fmt.Errorf("totals cannot use the encoder of column %s", c.Name)
+		case c.Kind == Text || c.Kind == Sequence || c.Kind == Image:
+			return fmt.Errorf("totals cannot use column %s of kind %s; list it under ignore", c.Name, c.Kind)
 		case (c.Owner || c.Group) && slices.ContainsFunc(h.By, inEntity):
 			return fmt.Errorf("rows cannot be summed by %s, which is the owner or the group", c.Name)
 		case inEntity(h.By[0]) && !c.Keep:

@@ -14,16 +14,14 @@ import (
 type Builder struct {
 	t      *Table
 	inputs []extent // the columns that a series takes from its newest line
-	// disagree marks the plans of which two lines of one step have different values.
-	disagree []bool
 }
 
 // NewBuilder returns a builder for lines of the schema s.
 func NewBuilder(s *schemas.Schema, h *schemas.History, c Coverage) *Builder {
 	b := &Builder{t: &Table{Coverage: c, layout: layoutOf(s, h), history: h, byID: map[uint64]*Series{},
-		seasons: &seasonCache{}}, disagree: make([]bool, len(h.Plans))}
+		seasons: &seasonCache{}}}
 	for range h.Plans {
-		b.t.shopPlans = append(b.t.shopPlans, slices.Repeat([]float64{math.NaN()}, len(c.arrived)))
+		b.t.shopPlans = append(b.t.shopPlans, map[int]float64{})
 	}
 	for _, column := range s.Columns {
 		if column.Feature() || column.Entity && !column.Group {
@@ -69,11 +67,15 @@ func (b *Builder) Add(line schemas.Row) {
 	const maxValue = 1e30 // sums stay finite
 	t.points += s.totals.add(step, float32(min(max(value, -maxValue), maxValue)), sum)
 	for k, place := range t.plans {
-		if place >= 0 && !math.IsNaN(line[place]) {
-			t.points += 2 * s.plans[k].add(step, line[place], first)
-			shop := &t.shopPlans[k][step-t.first]
-			b.disagree[k] = b.disagree[k] || !math.IsNaN(*shop) && *shop != line[place]
-			*shop = line[place]
+		if place < 0 {
+			continue
+		}
+		t.points += 2 * s.plans[k].add(step, line[place], first) // an empty cell may mean "no offer"
+		switch other, seen := t.shopPlans[k][step]; {
+		case seen && cmp.Compare(other, line[place]) != 0:
+			t.shopPlans[k] = nil
+		case t.shopPlans[k] != nil:
+			t.shopPlans[k][step] = line[place]
 		}
 	}
 }
@@ -131,11 +133,6 @@ func (b *Builder) Table() *Table {
 	t.series = slices.SortedFunc(maps.Values(t.byID), func(a, b *Series) int {
 		return cmp.Or(slices.Compare(a.Names, b.Names), cmp.Compare(a.id, b.id))
 	})
-	for k, disagree := range b.disagree {
-		if disagree {
-			t.shopPlans[k] = nil
-		}
-	}
 	t.sumShop()
 	t.sumGroups()
 	t.selectExamples()

@@ -172,7 +172,24 @@ func (s *Survey) knownUntil(days []int, summed bool, present, imported wallTime)
 			until[d] = last
 		}
 	}
+	if s.length > day && !summed {
+		coverClosedWeekdays(until, days)
+	}
 	return until
+}
+
+// coverClosedWeekdays covers the weekdays that never have a line. A shop that is closed on Sundays
+// exports nothing for them, and would otherwise never finish a week.
+func coverClosedWeekdays(until map[int]wallTime, days []int) {
+	var open [7]bool
+	for _, d := range days {
+		open[d%7] = true
+	}
+	for d := days[0] - 6; d <= days[len(days)-1]+6 && len(days) > 7; d++ {
+		if !open[d%7] {
+			until[d] = wallTime(d+1) * day
+		}
+	}
 }
 
 // isFinished reports whether an export that ends on the last of the days has that whole day. With

@@ -18,10 +18,12 @@ type Table struct {
 	from    int // Builder.Shrink has dropped the steps before this one
 
 	// These slices have one element for each step from Coverage.first.
-	shop      []float64   // the sum of all series
-	closed    []bool      // whether the shop was closed
-	openSteps []int       // the number of known steps so far at which it was not
-	shopPlans [][]float64 // for each plan that all items share, such as a holiday; otherwise nil
+	shop      []float64 // the sum of all series
+	closed    []bool    // whether the shop was closed
+	openSteps []int     // the number of known steps so far at which it was not
+
+	// shopPlans holds, by step, each plan that all items share, such as a holiday. Others are nil.
+	shopPlans []map[int]float64
 
 	seasons *seasonCache
 	blocks  []Block
@@ -125,8 +127,8 @@ func (t *Table) Total(s *Series, step int) float64 {
 // plan returns a series' plan number k at a step. A step without lines has the shop's value or else
 // the series' previous one. A missing value would tell the model that nothing was sold.
 func (t *Table) plan(s *Series, k, step int) float64 {
-	if shop := t.shopPlans[k]; shop != nil && t.isKnown(step) && !math.IsNaN(shop[step-t.first]) {
-		return shop[step-t.first]
+	if value, shared := t.shopPlans[k][step]; shared {
+		return value
 	}
 	if n := s.plans[k].until(step); n > 0 {
 		return s.plans[k][n-1].value
@@ -139,14 +141,14 @@ const planWindow = 28
 
 // usualPlan returns the most frequent recent value of a plan, and of those the newest.
 func (t *Table) usualPlan(s *Series, k int) float64 {
-	counts, usual := map[float64]int{}, math.NaN()
-	for step := t.End() - planWindow; step < t.End(); step++ {
-		value := t.plan(s, k, step)
+	counts, usual := map[uint64]int{}, math.Float64bits(math.NaN())
+	for step := max(t.End()-planWindow, int(s.totals[0].step)); step < t.End(); step++ {
+		value := math.Float64bits(t.plan(s, k, step))
 		if counts[value]++; counts[value] >= counts[usual] {
 			usual = value
 		}
 	}
-	return usual
+	return math.Float64frombits(usual)
 }
 
 // write sets a row of the lines' schema to a series' total. A later step gets the usual plans.

@@ -93,7 +93,7 @@ func unsupportedReason(
 // Predictions then depend on the UTC offset in which a time is written. It returns "" for other
 // jobs.
 func (s *Submission) ZoneNote() string {
-	if s.schema == nil || s.schema.Zone() != "" || s.zoneOmitted {
+	if s.schema == nil || s.schema.Zone() != "" || s.zoneOmitted || schemas.HasTotals(s.schema) {
 		return ""
 	}
 	at := slices.IndexFunc(s.schema.Columns, func(c schemas.Column) bool { return c.Part != "" })

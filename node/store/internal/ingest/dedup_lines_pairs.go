@@ -5,8 +5,10 @@ import (
 	"context"
 	"math"
 	"slices"
+	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/series"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/sorter"
 	"choir.example/node/store/internal/table"
@@ -32,6 +34,8 @@ const (
 	lineOpen        // the label is missing, or is stored and provisional
 	lineNarrow      // the stored row lacks a column that later files may have
 	lineSessionless // the event has no session
+	lineSummed      // the table has totals, so a corrected quantity must not count twice
+	lineTimed       // it also has a time of day
 )
 
 // maxSetLines bounds memory use. A larger set is no order, and is merged in parts as if it had no
@@ -86,11 +90,12 @@ func (p *linePairs) describer(tx *table.Tx, absent []string) func(schemas.Row) (
 			timeAt = at
 		case c.Group:
 			groupAt, byCustomer = at, c.Owner
-		case c.Quantity:
+		case c.Quantity, schemas.HasTotals(s) && c.Name == s.Label:
 			quantityAt = at
 		}
 	}
 	kinds := rowKinds{shape: tx.Shape(), columns: added, seen: map[string]bool{}}
+	zone := series.Zone(s.Zone())
 	return func(row schemas.Row) (line, bool) {
 		has := func(at int) bool { return at >= 0 && !math.IsNaN(row[at]) }
 		set, flags := owner, uint64(0)
@@ -103,6 +108,12 @@ func (p *linePairs) describer(tx *table.Tx, absent []string) func(schemas.Row) (
 		if kinds.of(row) != "" {
 			flags |= lineNarrow
 		}
+		if schemas.HasTotals(s) && has(timeAt) {
+			flags |= lineSummed
+			if hasTimeOfDay(row[timeAt], zone) {
+				flags |= lineTimed
+			}
+		}
 		l := line{lineSet: set.hash(row)[0], lineInputs: inputs.hash(row)[0],
 			lineValues: values.hash(row)[0], lineLabel: label.hash(row)[0]<<8 | flags}
 		if has(quantityAt) && row[quantityAt] < 0 {
@@ -110,6 +121,15 @@ func (p *linePairs) describer(tx *table.Tx, absent []string) func(schemas.Row) (
 		}
 		return l, set == group || has(timeAt)
 	}
+}
+
+func hasTimeOfDay(stored float64, zone *time.Location) bool {
+	t, unit := schemas.TimeOf(stored)
+	if unit.SinceEpoch() {
+		t = t.In(zone)
+	}
+	hour, minute, second := t.Clock()
+	return hour+minute+second > 0
 }
 
 // find compares the file with the table. Rows with neither group nor time are compared only if the
@@ -201,6 +221,12 @@ func (p *linePairs) pairLines(grouped bool) error {
 	}
 	// No final label changes, so one more row in a file is at most one more row for a private job.
 	p.pairBy(inputs, lineOpen, 0)
+	// Private jobs cannot use a table with totals. There, another quantity at the same time is a
+	// correction. With only a date it may be a late line, unless the file repeats most of that day.
+	p.pairBy(inputs, lineTimed, 0)
+	if len(p.found) > len(p.stored) {
+		p.pairBy(inputs, lineSummed, 0)
+	}
 	p.ambiguous += min(len(p.stored), len(p.file))
 	return nil
 }
