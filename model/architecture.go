@@ -29,7 +29,7 @@ type Architecture struct {
 	// for trees: maximum number of trees; each round adds one tree, and rounds after the maximum
 	// refit the leaves; default 1000
 	Trees int `json:"trees,omitempty" yaml:"trees"`
-	// for trees: depth of each tree, 1 to 8; default 6
+	// for trees: depth of each tree, 1 to 8; default 6, or 3 for totals
 	Depth int `json:"depth,omitempty" yaml:"depth"`
 	// for trees: number of candidate thresholds per numeric column in each round, 2 to 255; default
 	// 32

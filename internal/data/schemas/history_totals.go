@@ -50,8 +50,10 @@ func totalsColumns(s *Schema, entity string) (columns []Column) {
 	add(label.Min, label.Max, levelFeature)
 	add(0, label.Max-label.Min, scaleFeature)
 	add(-maxRatio, maxRatio, "excess_1", "excess_7", "excess_28", "excess_all", "excess_season")
-	add(0, 2*maxRatio, "steadiness")
 	add(0, 28, "idle")
+	if len(s.History.Plans) > 0 { // an offer multiplies the level, but trees predict in units of the scale
+		add(0, 2*maxRatio, "steadiness")
+	}
 	for _, name := range s.History.Plans {
 		if k := s.column(name); k >= 0 && HasPlanChange(&s.Columns[k]) {
 			width := max(s.Columns[k].Max-s.Columns[k].Min, oneIf(s.Columns[k].Kind == Boolean))

@@ -116,7 +116,10 @@ func (r *Recipe) appendFeatures(
 	idle, _ := t.idle(s, origin)
 	level, spread := f.At(step-f.from), math.Sqrt(f.Index[(step-f.from)%t.season])
 	to = append(to, level, f.Error*spread, f.excess(1), f.excess(7), f.excess(28), f.excess(len(f.y)),
-		f.seasonalExcess(step), math.Abs(f.Level)*spread/f.Error, float64(idle))
+		f.seasonalExcess(step), float64(idle))
+	if len(r.plans) > 0 {
+		to = append(to, math.Abs(f.Level)*spread/f.Error)
+	}
 	for _, k := range r.changes {
 		var sum, n float64
 		for at := origin; at > origin-planWindow; at-- {

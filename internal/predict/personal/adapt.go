@@ -71,13 +71,18 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		return newBooster(residualTreeParams(), e.label, e.columns, train,
 			slices.Clone(e.train.margins))
 	}
-	m.Residual.Trees = grow(residualBooster(), residualTrees)
+	// A forecast of totals already follows the node's own series, so only its interval is adapted.
+	corrections := residualTrees
+	if schemas.HasTotals(e.release.Schema) {
+		corrections = 0
+	}
+	m.Residual.Trees = grow(residualBooster(), corrections)
 	var outOfFold stepLosses
 	effectiveRows := e.label.effectiveRows(validation.y, e.validation.countGroups())
 	for fold := uint32(0); fold < folds && effectiveRows < minValidationRows; fold++ {
 		b := residualBooster()
 		b.isHeldOut = func(row int) bool { return e.train.groupOf(row)%folds == fold }
-		grow(b, residualTrees)
+		grow(b, corrections)
 		outOfFold.addOutOfFold(b, e.train.margins)
 	}
 	if outOfFold.rows > 0 {

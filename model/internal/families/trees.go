@@ -32,9 +32,12 @@ var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Na
 const (
 	defaultTrees = 1000
 	defaultDepth = 6
-	defaultBins  = 32
-	defaultRate  = .12
-	maxTrees     = 10_000
+	// Validation days lie between training days, so early stopping does not notice if deep trees
+	// recognise an item and a month. Corrections to a smoothed forecast need few interactions.
+	totalsDepth = 3
+	defaultBins = 32
+	defaultRate = .12
+	maxTrees    = 10_000
 	// defaultLeafValues limits the total number of leaf values when a job does not set the number
 	// of trees. Each leaf has one value per class, so a label with many classes gets fewer trees by
 	// default.
@@ -46,6 +49,9 @@ const (
 // the layer and its loss. The schema must use binned inputs.
 func TreesLayer(l nn.LayerSpec, s *schemas.Schema) (_ nn.LayerSpec, loss string) {
 	l.Name, l.Kind, l.Units = TreesKind, TreesKind, s.Classes()
+	if schemas.HasTotals(s) {
+		l.Depth = cmp.Or(l.Depth, totalsDepth)
+	}
 	l.Depth, l.Bins = cmp.Or(l.Depth, defaultDepth), cmp.Or(l.Bins, defaultBins)
 	l.Trees = cmp.Or(l.Trees, min(defaultTrees, defaultLeafValues>>l.Depth/l.Units))
 	l.Rate = cmp.Or(l.Rate, defaultRate)

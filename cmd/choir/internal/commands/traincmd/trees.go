@@ -9,7 +9,7 @@ import (
 // treesFlags holds the flags that configure --model trees, apart from --rate.
 type treesFlags struct {
 	Trees int `help:"With --model trees: number of trees. Default: stop early when the validation split no longer improves, at most 400." placeholder:"N" group:"Trees:"`
-	Depth int `help:"With --model trees: depth of each tree, 1 to 8. Default: 6." placeholder:"N" group:"Trees:"`
+	Depth int `help:"With --model trees: depth of each tree, 1 to 8. Default: 6, or 3 for totals." placeholder:"N" group:"Trees:"`
 	Bins  int `help:"With --model trees: candidate split thresholds per numeric column in each round, 2 to 255. Default: 32." placeholder:"N" group:"Trees:"`
 }
 
