@@ -18,7 +18,7 @@ import re
 import sys
 import tempfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from encoder_memory import MIB, Federation, free_address, save
@@ -111,6 +111,21 @@ def measure(f: Federation, args: argparse.Namespace) -> Iterator[int]:
     yield report(f, "train again, and replace the release")
 
 
+def run(steps: Callable[[Federation, argparse.Namespace], Iterator[int]], args: argparse.Namespace) -> None:
+    """Runs the steps, and exits with 1 if a peak that they yield exceeds the memory setting."""
+    with tempfile.TemporaryDirectory() as work:
+        f = Federation(str(Path(args.choir).resolve()) if os.sep in args.choir else args.choir, Path(work))
+        watcher = threading.Thread(target=f.watch)
+        watcher.start()
+        try:
+            peak = max(steps(f, args))
+        finally:
+            f.done.set()
+            watcher.join()
+            f.stop()
+    sys.exit(0 if peak <= int(args.memory.removesuffix("MiB")) * MIB else 1)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--choir", default="choir")
@@ -118,18 +133,7 @@ def main() -> None:
     parser.add_argument("--items", type=int, default=50_000)
     parser.add_argument("--memory", default="256MiB")
     parser.add_argument("--port", type=int, help="the first of three loopback ports; default: free ones")
-    args = parser.parse_args()
-    with tempfile.TemporaryDirectory() as work:
-        f = Federation(str(Path(args.choir).resolve()) if os.sep in args.choir else args.choir, Path(work))
-        watcher = threading.Thread(target=f.watch)
-        watcher.start()
-        try:
-            peak = max(measure(f, args))
-        finally:
-            f.done.set()
-            watcher.join()
-            f.stop()
-    sys.exit(0 if peak <= int(args.memory.removesuffix("MiB")) * MIB else 1)
+    run(measure, parser.parse_args())
 
 
 if __name__ == "__main__":

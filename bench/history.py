@@ -68,6 +68,7 @@ def demand(site: Site, rows: pd.DataFrame, horizon: int, flags: list[str]) -> No
     days = pd.date_range(end=date.max(), periods=14)
     train, test = date <= days[0] - horizon * DAY, date >= days[0]
     flags += ["--horizon", str(horizon)] if horizon > 1 else []
+    flags += ["--keep", "discount", "--keep", "holiday", "--keep", "campaign"]
     chain, served = Chain(site, rows[train], "sales", "store", flags), []
     for day in days:
         served.append(chain.predict(rows[date == day]).value)

@@ -421,10 +421,8 @@ func SchemaNeeds(schema []byte) uint32 {
 		// A malformed schema is rejected elsewhere.
 		return protocol.Oldest
 	}
-	var history struct{ Totals bool }
-	_ = json.Unmarshal(s.History, &history) // an absent or malformed history has no totals
 	version := max(protocol.RichInputs.NeededIf(s.Image != nil),
-		protocol.Totals.NeededIf(history.Totals),
+		protocol.Totals.NeededIf(s.History != nil && hasTotals(schema)),
 		protocol.OrderExports.NeededIf(s.LabelDelay != nil),
 		protocol.Baskets.NeededIf(s.Baskets != nil),
 		protocol.PeriodSplits.NeededIf(s.SplitBy != nil),
@@ -541,4 +539,11 @@ func hasNewKeys(b []byte, into any) bool {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	return d.Decode(into) != nil
+}
+
+// hasTotals is schemas.HasTotals for an encoded schema.
+func hasTotals(schema []byte) bool {
+	var s struct{ History struct{ Totals bool } }
+	return bytes.Contains(schema, []byte(`"totals"`)) && json.Unmarshal(schema, &s) == nil &&
+		s.History.Totals
 }

@@ -26,6 +26,7 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 		// In a job without a schema, the trainers decide which examples they evaluate.
 		j := s.Jobs[r.Job]
 		fromTables := out.Baseline != nil || j != nil && len(j.MustSpec().Schema) > 0
+		out.Totals = j != nil && hasTotals(j.MustSpec().Schema)
 		out.RandomSplit, out.Public = fromTables && e.Nodes > 0, fromTables && e.Nodes == 0
 	}
 	out.Reason, out.Cause = reasonpb.Encode(why)

@@ -58,6 +58,11 @@ func (f *forecast) history(d *Draft) (h *schemas.History, err error) {
 			"--step, and pass --label-delay")
 	}
 	h.Step, h.Totals = series.Format(f.step), why == ""
+	if h.Totals && f.set != nil && ch.Step == "" && f.hasUnknownSteps(f.column(d.Schema.Label)) {
+		h.Totals = false
+		d.Remarks = append(d.Remarks, "absent and empty values of "+d.Schema.Label+" count as unknown, "+
+			"so the model has no totals and no --next; if they mean 0, pass --step "+h.Step)
+	}
 	h.Horizon, err = series.Horizon(cmp.Or(ch.Horizon, "1"), f.step)
 	if err == nil && len(f.times) >= d.Rows { // a huge file's later times are not recorded
 		err = checkHorizon(h, sorted)
@@ -138,6 +143,25 @@ func (f *forecast) whyNoTotals(s *schemas.Schema, by []string, firstTime float64
 	return ""
 }
 
+// hasUnknownSteps reports whether series have gaps that are probably not zeros: if no value comes
+// near 0, as with prices, or if labels are empty and the user has not asked for a forecast.
+func (f *forecast) hasUnknownSteps(label *sharedColumn) bool {
+	p := label.all
+	empty := 100*p.missing(len(f.times)) > len(f.times)
+	gaps := empty || f.set.Absent > .01 && f.set.Absent <= maxAbsent
+	return f.choices.Horizon == "" && empty || gaps && p.low > max(p.high/5, 3)
+}
+
+// warnOfCancelled warns of lines that the totals would include although they were not sold.
+func (f *forecast) warnOfCancelled(d *Draft) {
+	for _, one := range f.columns {
+		if p := *one.all; p.values > p.nullWords && one.name != d.Schema.Label && p.asCancelled(d.Rows) {
+			d.Warnings = append(d.Warnings, "column "+one.name+" marks cancelled lines, which count as "+
+				"demand; leave them out of the export, or give them the quantity 0")
+		}
+	}
+}
+
 // finish adapts a draft that has its history to forecasting. `before` is its schema without one.
 func (f *forecast) finish(d *Draft, before *schemas.Schema) error {
 	s := d.Schema
@@ -151,6 +175,7 @@ func (f *forecast) finish(d *Draft, before *schemas.Schema) error {
 	if s.History.Totals {
 		f.ids = f.seriesIDs(f.entityColumns(s.History.By[0]))
 		sparse = f.fitTotals(d)
+		f.warnOfCancelled(d)
 	} else if s.LabelColumn().Kind == schemas.Numeric {
 		f.warnOfAbsentZeros(d, f.set)
 	}

@@ -31,7 +31,7 @@ func (f *forecast) keepKnownInputs(d *Draft, sparse bool) {
 			h.Plans = append(h.Plans, c.Name)
 			if sparse && !f.isShopWide(s, cells, order) {
 				d.Warnings = append(d.Warnings, fmt.Sprintf("column %s differs between series, so a step "+
-					"without a row takes its previous value, which can overstate its effect; to state the "+
+					"without a row takes its previous value, which can distort its effect; to state the "+
 					"value, export a row with %s 0 for each such step", c.Name, s.Label))
 			}
 		case p.kept:

@@ -28,7 +28,7 @@ type History struct {
 	// then forecasts every step up to the horizon from the newest totals.
 	Totals bool `json:"totals,omitempty"`
 	// Plans lists the inputs of totals that change from step to step, such as a discount. Any other
-	// input is an attribute, which a series takes from its newest row.
+	// input is an attribute, which a series takes from its oldest row.
 	Plans []string `json:"plans,omitempty"`
 }
 

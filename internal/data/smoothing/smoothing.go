@@ -33,6 +33,7 @@ type Model struct {
 	Index []float64
 
 	positions []position
+	ordinary  []float64
 }
 
 // At returns the forecast for value i, which may lie beyond the fitted values.
@@ -42,16 +43,19 @@ func (m *Model) At(i int) float64 { return m.Level * m.Index[i%len(m.Index)] }
 // holds the factors to assume where the values do not show others, in the order of Index.
 func (m *Model) Fit(y []float64, season int, usual []float64) {
 	m.fitIndex(y, season, usual)
+	bulk := m.cutSpikes(y)
+	if bulk > 0 {
+		y = m.ordinary
+		m.fitIndex(y, season, usual)
+	}
 	// Each level is a weighted sum of values over the same sum of factors, which may be 0.
 	var sums, factors, squares [len(rates)]float64
 	var errors float64
-	var spikes spikeFilter
 	for i, value := range y {
 		factor := m.Index[i%season]
 		if math.IsNaN(value) || factor == 0 {
 			continue
 		}
-		value = spikes.cut(value, factor)
 		if factors[0] > 0 {
 			errors = errorDecay*errors + 1
 			for k := range rates {
@@ -73,30 +77,31 @@ func (m *Model) Fit(y []float64, season int, usual []float64) {
 		}
 		level, weights = level+weight*sums[k]/factors[k], weights+weight
 	}
-	m.Level = level/weights + spikes.sum/factors[0]
+	m.Level = level/weights + bulk
 	// A new series starts with an error as large as its level, which real errors soon replace.
 	m.Error = math.Sqrt((best + m.Level*m.Level/(1+errors)) / (1 + errors))
 }
 
-// spikeFilter separates bulk orders from ordinary demand. They count at the slowest rate, so the
-// level stays unbiased without jumping after each of them.
-type spikeFilter struct {
-	sum          float64 // of what was cut off
-	sizes, sales float64 // the weighted sum and number of the values other than 0
-	previous     float64
-}
-
-// cut returns a value without the part beyond three times the usual sale. A value that repeats the
-// previous one is a new level, and stays whole.
-func (f *spikeFilter) cut(value, factor float64) float64 {
+// cutSpikes sets m.ordinary to the values without their bulk orders, and returns what those add to
+// the mean level. The level thus stays unbiased without jumping after each of them. A bulk order is
+// the part beyond three times the usual sale, unless it repeats the previous value.
+func (m *Model) cutSpikes(y []float64) float64 {
 	const maxSurprise, decay = 3, .9
-	kept := value
-	if f.sales > 0 {
-		kept = min(value, max(maxSurprise*max(factor, 1)*f.sizes/f.sales, f.previous))
+	var cut, factors, previous float64
+	var sizes, sales float64 // the weighted sum and number of the values other than 0
+	m.ordinary = append(m.ordinary[:0], y...)
+	for i, value := range y {
+		if math.IsNaN(value) {
+			continue
+		}
+		factor := m.Index[i%len(m.Index)]
+		if value > previous && sales > 0 {
+			m.ordinary[i] = min(value, max(maxSurprise*max(factor, 1)*sizes/sales, previous))
+		}
+		if value != 0 {
+			sizes, sales = decay*sizes+math.Abs(m.ordinary[i]), decay*sales+1
+		}
+		cut, factors, previous = cut+(value-m.ordinary[i]), factors+factor, value
 	}
-	if value != 0 {
-		f.sizes, f.sales = decay*f.sizes+math.Abs(kept), decay*f.sales+1
-	}
-	f.sum, f.previous = (1-rates[0])*f.sum+value-kept, value
-	return kept
+	return cut / factors
 }

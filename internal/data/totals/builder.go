@@ -13,13 +13,14 @@ import (
 // Builder sums lines into a Table.
 type Builder struct {
 	t      *Table
-	inputs []extent // the columns that a series takes from its newest line
+	inputs []extent // the columns that a series takes from its oldest line
+	sales  []int    // the number of lines other than 0 at each step
 }
 
 // NewBuilder returns a builder for lines of the schema s.
 func NewBuilder(s *schemas.Schema, h *schemas.History, c Coverage) *Builder {
 	b := &Builder{t: &Table{Coverage: c, layout: layoutOf(s, h), history: h, byID: map[uint64]*Series{},
-		seasons: &seasonCache{}}}
+		seasons: &seasonCache{}}, sales: make([]int, len(c.arrived))}
 	for range h.Plans {
 		b.t.shopPlans = append(b.t.shopPlans, map[int]float64{})
 	}
@@ -59,11 +60,14 @@ func (b *Builder) Add(line schemas.Row) {
 	}
 	s := t.byID[id]
 	if s == nil {
-		s = &Series{id: id, row: slices.Repeat(schemas.Row{math.NaN()}, len(line)),
+		s = &Series{id: id, oldest: w, row: slices.Repeat(schemas.Row{math.NaN()}, len(line)),
 			plans: make([]points[float64], len(t.plans))}
 		t.byID[id] = s
 	}
 	b.describe(s, line, w)
+	if value != 0 {
+		b.sales[step-t.first]++
+	}
 	const maxValue = 1e30 // sums stay finite
 	t.points += s.totals.add(step, float32(min(max(value, -maxValue), maxValue)), sum)
 	for k, place := range t.plans {
@@ -80,15 +84,16 @@ func (b *Builder) Add(line schemas.Row) {
 	}
 }
 
-// describe updates the ids and attributes of a series. Of two values, the newer line's wins.
+// describe updates the ids and attributes of a series. Of two values, the older line's wins,
+// because a later change, such as to "discontinued", was not known in advance.
 func (b *Builder) describe(s *Series, line schemas.Row, w wallTime) {
 	for _, e := range b.inputs {
 		// The last value shows whether a kept id is missing.
-		if math.IsNaN(s.row[e.to-1]) || w >= s.newest && !math.IsNaN(line[e.to-1]) {
+		if math.IsNaN(s.row[e.to-1]) || w < s.oldest && !math.IsNaN(line[e.to-1]) {
 			copy(e.of(s.row), e.of(line))
 		}
 	}
-	s.newest = max(s.newest, w)
+	s.oldest = min(s.oldest, w)
 }
 
 // Shrink drops the oldest steps, an eighth at a time, until the table fits in the given bytes.
@@ -133,27 +138,25 @@ func (b *Builder) Table() *Table {
 	t.series = slices.SortedFunc(maps.Values(t.byID), func(a, b *Series) int {
 		return cmp.Or(slices.Compare(a.Names, b.Names), cmp.Compare(a.id, b.id))
 	})
-	t.sumShop()
+	t.sumShop(b.sales)
 	t.sumGroups()
 	t.selectExamples()
 	return t
 }
 
 // sumShop sets the fields that describe the whole shop at each step.
-func (t *Table) sumShop() {
-	selling := make([]int, len(t.arrived))
-	t.shop, t.closed, t.openSteps = make([]float64, len(selling)), make([]bool, len(selling)), nil
+func (t *Table) sumShop(sales []int) {
+	t.shop, t.closed, t.openSteps = make([]float64, len(sales)), make([]bool, len(sales)), nil
 	for _, s := range t.series {
 		for _, p := range s.totals {
 			t.shop[int(p.step)-t.first] += max(float64(p.value), 0)
-			selling[int(p.step)-t.first]++
 		}
 	}
-	// A shop that usually sells ten different items does not sell none by chance.
+	// A shop that usually has ten lines does not have none by chance.
 	const minBusy = 10
 	sold, open := 0, 0
-	for i, n := range selling {
-		t.closed[i] = n == 0 && open > 0 && sold >= minBusy*open
+	for i, n := range sales {
+		t.closed[i] = t.arrived[i] != 0 && n == 0 && open > 0 && sold >= minBusy*open
 		if t.arrived[i] != 0 && !t.closed[i] {
 			sold, open = sold+n, open+1
 		}

@@ -21,7 +21,7 @@ func (t *Table) Census() Census {
 		}
 		c.Known++
 		for _, s := range t.series {
-			if t.isActive(s, step-leadOf(s.id, step, horizon)) {
+			if t.IsActive(s, step-leadOf(s.id, step, horizon)) {
 				c.Totals++
 			}
 		}
@@ -37,6 +37,3 @@ func (t *Table) Census() Census {
 
 // EpochDays returns the time of a step on the shop's clock, in days since 1970.
 func (c *Coverage) EpochDays(step int) float64 { return float64(c.start(step)+c.offset) / day }
-
-// Includes reports whether Active(origin) has the series.
-func (t *Table) Includes(s *Series, origin int) bool { return t.isActive(s, origin) }

@@ -63,7 +63,7 @@ func leadOf(series uint64, step, horizon int) int {
 }
 
 func (t *Table) isExample(s *Series, step, horizon int) bool {
-	return draw(s.id, step, drawSample)%t.thinned == 0 && t.isActive(s, step-leadOf(s.id, step, horizon))
+	return draw(s.id, step, drawSample)%t.thinned == 0 && t.IsActive(s, step-leadOf(s.id, step, horizon))
 }
 
 // splitter returns the test for the validation rows of a step. Without splitBy, they are random.

@@ -2,7 +2,6 @@ package totals
 
 import (
 	"math"
-	"slices"
 	"sync"
 
 	"choir.example/internal/data/smoothing"
@@ -24,7 +23,7 @@ func (t *Table) fit(s *Series, origin int, floor float64) *fit {
 	f := spareFits.Get().(*fit)
 	f.from, f.y = max(origin+1-smoothing.Window(t.season), int(s.totals[0].step)), f.y[:0]
 	for step := f.from; step <= origin; step++ {
-		if t.isKnown(step) && !t.closed[step-t.first] {
+		if t.isOpen(step) {
 			f.y = append(f.y, 0)
 		} else {
 			f.y = append(f.y, math.NaN())
@@ -35,12 +34,19 @@ func (t *Table) fit(s *Series, origin int, floor float64) *fit {
 	}
 	shop, shift := t.shopSeason(origin), f.from%t.season
 	f.usual = append(append(f.usual[:0], shop[shift:]...), shop[:shift]...)
+	for i, factor := range f.usual {
+		for at := i; factor == 0 && at < len(f.y); at += t.season {
+			f.y[at] = math.NaN() // the shop no longer opens then
+		}
+	}
 	f.Fit(f.y, t.season, f.usual)
 	if math.IsNaN(f.Level) {
 		f.Level, f.Error = 0, 0
 	}
 	return f
 }
+
+func (t *Table) isOpen(step int) bool { return t.isKnown(step) && !t.closed[step-t.first] }
 
 // excess returns by how many typical errors the last known steps exceeded the level.
 func (f *fit) excess(steps int) float64 {
@@ -76,22 +82,26 @@ func (t *Table) shopSeason(origin int) []float64 {
 	}
 	from := max(end-smoothing.Window(t.season), t.first, t.from)
 	var y []float64
-	open := make([]int, t.season)
+	// A weekday has no sales once it has been closed, or not exported, three times in a row. Only the
+	// first week of a longer closure counts towards that.
+	const maxMissed = 3
+	missed, lastOpen := make([]int, t.season), from
 	for step := from; step < end; step++ {
-		if !t.isKnown(step) {
-			y = append(y, math.NaN())
-			continue
+		y = append(y, math.NaN())
+		if t.isKnown(step) {
+			y[step-from] = t.shop[step-t.first]
 		}
-		if y = append(y, t.shop[step-t.first]); !t.closed[step-t.first] {
-			open[step%t.season]++
+		if t.isOpen(step) {
+			missed[step%t.season], lastOpen = 0, step
+		} else if step-lastOpen < t.season {
+			missed[step%t.season]++
 		}
 	}
 	var m smoothing.Model
 	m.Fit(y, t.season, nil)
-	index, seasons := make([]float64, t.season), slices.Max(open)
+	index := make([]float64, t.season)
 	for i, factor := range m.Index {
-		// A weekday that is always closed, or never exported, has no sales.
-		if at := (from + i) % t.season; open[at] > 0 || seasons < 3 {
+		if at := (from + i) % t.season; missed[at] < maxMissed {
 			index[at] = factor
 		}
 	}

@@ -39,7 +39,7 @@ func (g *Grid) Plan(row schemas.Row) error {
 	switch {
 	case !dated:
 		return fmt.Errorf("column %s has no date", TimeColumn(r.schema))
-	case step < t.End(), step >= t.End()+g.steps, named && (s == nil || !t.isActive(s, t.End()-1)):
+	case step < t.End(), step >= t.End()+g.steps, named && (s == nil || !t.IsActive(s, t.End()-1)):
 		g.unused++
 		return nil
 	}

@@ -55,7 +55,7 @@ func (r *Recipe) complete(t *Table, row schemas.Row, warn func(string)) {
 		warn(fmt.Sprintf("stale history: the model forecasts %s ahead, but %s is known only up to %s; "+
 			"import the newest rows, or train a model with a longer horizon", r.schema.History.Horizon,
 			r.schema.Label, t.Date(origin)))
-	case !t.isActive(s, origin):
+	case !t.IsActive(s, origin):
 		warn("history: this " + entity + " has long stopped selling")
 	case level >= r.high:
 		warn(fmt.Sprintf("history: recent values of %s exceed the model's max of %v, so the forecast "+
@@ -88,14 +88,15 @@ func (c *Coverage) Behind(now time.Time) time.Duration {
 }
 
 // Warnings describes the lines and steps that a forecast of the next steps leaves out.
-func (c *Coverage) Warnings(now time.Time) (all []string) {
+func (t *Table) Warnings(now time.Time) (all []string) {
+	c := &t.Coverage
 	if c.unfinished != 0 {
 		all = append(all, fmt.Sprintf("the lines end at %s, so their last step counts as unfinished; "+
 			"the forecast starts at %s", c.unfinished.utc().Format("2006-01-02 15:04"), c.Date(c.End())))
 	}
 	if c.future != 0 {
-		all = append(all, "the lines from "+c.format(c.future)+" onwards are in the future, and do not "+
-			"count; check their dates and the node's clock")
+		all = append(all, "the lines from "+c.format(c.future)+" onwards were stored before their "+
+			"day, and count once a later import covers it; check their dates and the node's clock")
 	}
 	unknown, recent := 0, c.arrived[max(len(c.arrived)-28*c.stepsPerDay(), 0):]
 	for _, arrived := range recent {
@@ -107,10 +108,26 @@ func (c *Coverage) Warnings(now time.Time) (all []string) {
 		all = append(all, fmt.Sprintf("no import covers %d of the last %d steps, so they are unknown; "+
 			"if the shop was open, import them", unknown, len(recent)))
 	}
+	if n := t.longestClosure(len(recent)); n > 4*t.stepsPerDay() {
+		all = append(all, fmt.Sprintf("the shop recently had no sales for %d steps in a row, "+
+			"which count as closed; if it was open, import them", n))
+	}
 	if c.Behind(now) > 48*time.Hour {
 		all = append(all, "stale history: the totals end at "+c.Date(c.End()-1)+"; import the newest rows")
 	}
 	return all
+}
+
+// longestClosure returns the longest run of closed steps among the last ones.
+func (t *Table) longestClosure(last int) (longest int) {
+	run := 0
+	for _, closed := range t.closed[len(t.closed)-last:] {
+		if run++; !closed {
+			run = 0
+		}
+		longest = max(longest, run)
+	}
+	return longest
 }
 
 // ForLog reduces a completed row to what the prediction log keeps, and returns its key: the series,

@@ -1,6 +1,7 @@
 package totals
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -9,46 +10,64 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Survey finds the steps whose totals are known. Adding a line again changes nothing.
+// Survey finds the steps whose totals are known.
 type Survey struct {
 	calendar
 	place   int
 	days    map[int]*activity
-	imports map[string]map[int]bool // the days of each import's stored lines
-	spans   map[Span]bool           // see Cover
-	arrived int64                   // the latest arrival
+	imports map[string]map[int]int // the number of each import's stored lines, by day
+	spans   map[Span]bool          // see Cover
+	// early takes the lines that were stored before their day, such as pre-orders. They show nothing
+	// about the days up to theirs. It is nil if there are none.
+	early *Survey
 }
 
 // activity describes the lines of one day.
 type activity struct {
 	first, last wallTime
-	arrived     int64 // the earliest arrival
-	between     bool  // whether a line lies between two full hours
+	arrived     int64    // the Unix time at which the first was stored
+	stored      wallTime // when the last was stored
+	between     bool     // whether a line lies between two full hours
 }
+
+// never is later than any line.
+const never wallTime = math.MaxUint32
 
 // NewSurvey returns an empty survey for lines of the schema s.
 func NewSurvey(s *schemas.Schema, h *schemas.History) *Survey {
-	return &Survey{calendar: newCalendar(s.Zone(), h), place: timePlace(s), days: map[int]*activity{},
-		imports: map[string]map[int]bool{}, spans: map[Span]bool{}}
+	return newSurvey(newCalendar(s.Zone(), h), timePlace(s))
+}
+
+func newSurvey(c calendar, place int) *Survey {
+	return &Survey{c, place, map[int]*activity{}, map[string]map[int]int{}, map[Span]bool{}, nil}
 }
 
 // Add notes a line of the named import, with the Unix times at which it was first and last stored.
 func (s *Survey) Add(source string, line schemas.Row, firstArrived, arrived int64) {
 	w, ok := s.wall(line[s.place])
-	if !ok {
+	stored := wallOf(time.Unix(arrived, 0).In(s.clock))
+	switch {
+	case !ok:
 		return
+	case stored.utc().Year() < 2002: // the clock was never set
+		stored = never
+	case w.day() > stored.day():
+		if s.early == nil {
+			s.early = newSurvey(s.calendar, s.place)
+		}
+		s, stored = s.early, never
 	}
 	a := s.days[w.day()]
 	if a == nil {
 		a = &activity{first: w, arrived: firstArrived}
 		s.days[w.day()] = a
 	}
-	*a = activity{min(a.first, w), max(a.last, w), min(a.arrived, firstArrived),
+	*a = activity{min(a.first, w), max(a.last, w), min(a.arrived, firstArrived), max(a.stored, stored),
 		a.between || w%hour != 0}
 	if s.imports[source] == nil {
-		s.imports[source] = map[int]bool{}
+		s.imports[source] = map[int]int{}
 	}
-	s.imports[source][w.day()], s.arrived = true, max(s.arrived, arrived)
+	s.imports[source][w.day()]++
 }
 
 // Cover adds the Days of a file. Its stored lines may not show them, because exports overlap.
@@ -66,8 +85,8 @@ type Coverage struct {
 	// 0 for an unknown step. The last step is known.
 	arrived []int64
 	offset  wallTime // from the start of a step to its date, as for weekly totals dated on Fridays
-	// unfinished is the last line if it follows the known steps, and future the first line that lies
-	// in the future. Both may be 0.
+	// unfinished is the last line if it follows the known steps, and future the first later line
+	// that was stored before its day. Both may be 0.
 	unfinished, future wallTime
 }
 
@@ -93,30 +112,32 @@ func (c *Coverage) Date(step int) string { return c.format(c.start(step) + c.off
 // Coverage returns the steps that are known at a time.
 func (s *Survey) Coverage(now time.Time) Coverage {
 	c, days := Coverage{calendar: s.calendar}, slices.Sorted(maps.Keys(s.days))
-	if len(days) == 0 {
+	switch {
+	case len(days) == 0 && s.early != nil: // the clock is behind all lines
+		return s.early.Coverage(now)
+	case len(days) == 0:
 		return c
 	}
-	present, imported := wallOf(now.In(s.clock)), wallOf(time.Unix(s.arrived, 0).In(s.clock))
-	switch n, _ := slices.BinarySearch(days, present.day()+2); { // a day is within a zone's reach
-	case 2*n < len(days): // the clock is wrong
-		present, imported = math.MaxUint32, math.MaxUint32
-	case n < len(days):
-		days, c.future = days[:n], s.days[days[n]].first
-	}
 	first, last := s.days[days[0]].first, s.days[days[len(days)-1]].last
+	for d, a := range cmp.Or(s.early, &Survey{}).days {
+		if d > last.day() {
+			c.future = min(cmp.Or(c.future, never), a.first)
+		}
+	}
 	c.first = s.stepOf(first)
 	summed := s.isSummed(days)
 	if summed && s.length > day && s.length < 30*day {
 		c.offset = last - s.start(s.stepOf(last))
 	}
-	until, next := s.knownUntil(days, summed, present, imported), 0
+	until, next := s.knownUntil(days, summed, wallOf(now.In(s.clock))), 0
 	for step := c.first; s.start(step).day() <= last.day(); step++ {
 		from, to := s.start(step), s.start(step+1)
 		for days[next] < from.day() {
 			next++
 		}
 		// The total of a week has one date, but covers all its days.
-		known := summed && s.length > day && days[next] < to.day() && imported.day() >= to.day()-1
+		known := summed && s.length > day && days[next] < to.day() &&
+			s.days[days[next]].stored.day() >= to.day()-1
 		c.arrived = append(c.arrived, 0)
 		if known || covers(until, from, to) {
 			c.arrived[step-c.first] = max(s.days[days[next]].arrived, 1)
@@ -153,7 +174,7 @@ func (s *Survey) isSummed(days []int) bool {
 }
 
 // knownUntil returns, for each covered day, the time up to which no line is missing.
-func (s *Survey) knownUntil(days []int, summed bool, present, imported wallTime) map[int]wallTime {
+func (s *Survey) knownUntil(days []int, summed bool, present wallTime) map[int]wallTime {
 	until, spans := map[int]wallTime{}, slices.Collect(maps.Keys(s.spans))
 	for _, has := range s.imports {
 		spans = append(spans, spansOf(has)...)
@@ -167,8 +188,8 @@ func (s *Survey) knownUntil(days []int, summed bool, present, imported wallTime)
 		switch last := s.days[d].last; {
 		case until[d+1] != 0:
 		case summed && s.length < day && i == len(days)-1:
-			until[d] = min(s.start(s.stepOf(last)+1), max(imported, last))
-		case !s.isFinished(days[:i+1], present, imported):
+			until[d] = min(s.start(s.stepOf(last)+1), max(s.days[d].stored, last))
+		case !s.isFinished(days[:i+1], max(present, s.days[d].stored)):
 			until[d] = last
 		}
 	}
@@ -195,7 +216,7 @@ func coverClosedWeekdays(until map[int]wallTime, days []int) {
 // isFinished reports whether an export that ends on the last of the days has that whole day. With
 // times of day, its last line must not be over an hour earlier than on all of the last twelve such
 // weekdays. Without them, it must have been imported after that day.
-func (s *Survey) isFinished(days []int, present, imported wallTime) bool {
+func (s *Survey) isFinished(days []int, present wallTime) bool {
 	const weeks, minWeekdays = 12, 3
 	today := days[len(days)-1]
 	var closings, sameWeekday []wallTime
@@ -208,7 +229,7 @@ func (s *Survey) isFinished(days []int, present, imported wallTime) bool {
 		}
 	}
 	if !hasTimes {
-		return imported.day() > today
+		return s.days[today].stored.day() > today
 	}
 	if len(sameWeekday) >= minWeekdays {
 		closings = sameWeekday

@@ -38,7 +38,7 @@ type Series struct {
 
 	id     uint64
 	row    schemas.Row // the hashed ids and the attributes
-	newest wallTime
+	oldest wallTime
 	totals points[float32] // without zeros, and never empty
 	plans  []points[float64]
 	groups []*Series // for the further entities
@@ -81,23 +81,21 @@ func (t *Table) With(c Coverage) *Table {
 func (b *Builder) Digest(line schemas.Row) uint64 { return b.t.Digest(line) }
 
 // Digest is like Builder.Digest.
-func (t *Table) Digest(line schemas.Row) (digest uint64) {
+func (t *Table) Digest(line schemas.Row) uint64 {
 	if w, ok := t.wall(line[t.time]); ok && t.isKnown(t.stepOf(w)) {
-		for _, x := range line {
-			digest = mix(digest, math.Float64bits(x))
-		}
+		return HashOf(line)
 	}
-	return digest
+	return 0
 }
 
 // Active returns the series that a forecast after the given step includes, sorted by name.
 func (t *Table) Active(origin int) []*Series {
-	return slices.DeleteFunc(slices.Clone(t.series), func(s *Series) bool { return !t.isActive(s, origin) })
+	return slices.DeleteFunc(slices.Clone(t.series), func(s *Series) bool { return !t.IsActive(s, origin) })
 }
 
-// isActive reports whether a series has sold in the last 91 open days up to a step, or in the last
+// IsActive reports whether a series has sold in the last 91 open days up to a step, or in the last
 // 13 steps if they are longer. It reads no later sale, so training sees the items that forecasts do.
-func (t *Table) isActive(s *Series, origin int) bool {
+func (t *Table) IsActive(s *Series, origin int) bool {
 	idle, sold := t.idle(s, origin)
 	return sold && idle < max(int(91*day/t.length), 13)
 }

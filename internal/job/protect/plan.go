@@ -118,7 +118,7 @@ func withinBudget(p fedavg.Privacy, rounds int) bool {
 // is nil if the examples are not table rows.
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	if schemas.HasTotals(schema) {
-		return checkHistory(p, schema.History)
+		return CheckTotals(p, schema)
 	}
 	known := p.User == ""
 	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {
@@ -144,14 +144,20 @@ func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 		CheckLabelDelay(p, schema), CheckGroupSplit(p, schemas.SplitsGroupsByPeriod(schema)))
 }
 
+// CheckTotals returns an error for a private job if its schema, or that of its table, has totals.
+func CheckTotals(p fedavg.Privacy, s *schemas.Schema) error {
+	if !p.Protects() || !schemas.HasTotals(s) {
+		return nil
+	}
+	return setting.Errorf("privacy", ": differential privacy does not support totals, because one "+
+		"line enters a total and the inputs of many others; use privacy: {updates: masked}")
+}
+
 // checkHistory returns an error if one privacy unit could change the history features of another.
 // Clipping would then not bound its effect. A window would divide a user's rows among days.
 func checkHistory(p fedavg.Privacy, h *schemas.History) error {
 	switch {
 	case h == nil || !p.Protects():
-	case h.Totals:
-		return setting.Errorf("privacy", ": differential privacy does not support totals, because one "+
-			"line enters a total and the inputs of many others; use privacy: {updates: masked}")
 	case p.User == "":
 		return setting.Errorf("privacy", ": with history features, one row changes the inputs of "+
 			"others; set user to the owner column and list only that column in history.by, or draft "+

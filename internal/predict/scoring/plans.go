@@ -1,6 +1,7 @@
 package scoring
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -34,6 +35,9 @@ func ReadPlans(
 		func(_ int, row schemas.Row) error { return each(file, row) })
 	for _, text := range slices.Concat(skipped.Warnings, skipped.Doubts) {
 		warn(text)
+	}
+	if err == nil && skipped.Rows > how.SkipBad && len(skipped.First) > 0 {
+		err = errors.New(skipped.First[0]) // an import may skip a last row as a footer
 	}
 	for _, column := range skipped.Absent {
 		if err == nil && slices.Contains(wanted, column) {

@@ -76,8 +76,16 @@ func StandingOfModel(m *choirv1.ModelOverview) Standing {
 		s.details = append(s.details, h.String())
 	}
 	s.Headline = pickHeadline(append(results, h))
+	if h := s.Headline; m.Standing.GetTotals() && h.Verdict == scorecard.NotBetter && h.Value != nil &&
+		h.Baseline != nil && KeepsUp(*h.Value, *h.Baseline) {
+		h.fix = ""
+	}
 	return s
 }
+
+// KeepsUp reports whether the RMSE of a forecast of totals is within 5 % of its baseline's. Such a
+// model starts from a baseline, and steady sales leave nothing to correct, so a tie needs no warning.
+func KeepsUp(model, baseline float64) bool { return model <= 1.05*baseline }
 
 // validationStanding sets Baseline and Baskets. s is nil if the coordinator is too old to send it.
 func validationStanding(s *choirv1.Standing) Standing {

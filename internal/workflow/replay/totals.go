@@ -3,7 +3,6 @@ package replay
 import (
 	"cmp"
 	"slices"
-	"sort"
 	"time"
 
 	"choir.example/internal/data/growth"
@@ -63,19 +62,17 @@ func (f *File) eachTotal(lines []timedRow, each func(q query, start float64)) er
 		return err
 	}
 	table, recipe := totals.Of(job, time.Now(), rows), totals.NewRecipe(job)
-	attributes := map[*totals.Series][]timedRow{}
+	attributes := map[*totals.Series]Row{}
 	for i, row := range rows {
 		series, _ := recipe.Locate(table, row)
-		attributes[series] = t.appendAttributes(attributes[series], lines[i])
+		attributes[series] = t.addAttributes(attributes[series], lines[i].Row)
 	}
 	setPlans, features := t.planSetter(job, lines, rows), history.NewRecipe(job).Features
 	date, label := slices.Index(t.columns, timeColumn(job)), job.LabelColumn()
 	at, _ := job.Place(timeColumn(job))
 	for _, row := range recipe.Examples(table) {
 		series, step := recipe.Locate(table, row)
-		all, issued := attributes[series], f.stepStart(row[at], 1-recipe.Lead(row))
-		known := sort.Search(len(all), func(i int) bool { return all[i].time >= issued })
-		q := query{Row: slices.Clone(all[max(known-1, 0)].Row), features: slices.Clone(features(row)),
+		q := query{Row: slices.Clone(attributes[series]), features: slices.Clone(features(row)),
 			naive: new(recipe.Naive(table, row))}
 		// As elsewhere in a replay, a label above the schema's range counts in full.
 		q.Row[t.label] = schemas.ToText(label, []float64{max(table.Total(series, step), label.Min)})
@@ -88,22 +85,10 @@ func (f *File) eachTotal(lines []timedRow, each func(q query, start float64)) er
 
 // parseLines reads lines as rows of a job that has all their categories. Labels are not clamped.
 func (t *table) parseLines(lines []timedRow) (job *schemas.Schema, rows []schemas.Row, _ error) {
-	var groups []int
-	for _, entity := range t.schema.History.By[1:] {
-		groups = append(groups, t.indexesOf(entity)...)
-	}
-	g, first := growth.New(schemas.WithHistoryColumns(t.schema)), map[string]Row{}
+	g := growth.New(schemas.WithHistoryColumns(t.schema))
 	for _, line := range lines {
-		// A series stays in its first groups, because a later move must not change earlier features.
-		r, id := slices.Clone(line.Row), line.join(t.series)
-		if first[id] == nil {
-			first[id] = r
-		}
-		for _, i := range groups {
-			r[i] = first[id][i]
-		}
 		rows = append(rows, make(schemas.Row, g.Schema().Values()))
-		if err := t.parse(g, r, rows[len(rows)-1]); err != nil {
+		if err := t.parse(g, line.Row, rows[len(rows)-1]); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -111,23 +96,18 @@ func (t *table) parseLines(lines []timedRow) (job *schemas.Schema, rows []schema
 	return g.Schema(), rows, nil
 }
 
-// appendAttributes extends the versions of a series' ids and attributes, if a line changes them.
-func (t *table) appendAttributes(versions []timedRow, line timedRow) []timedRow {
-	old := make(Row, len(t.columns))
-	if versions != nil {
-		old = versions[len(versions)-1].Row
+// addAttributes adds the ids and attributes of a line that its series still lacks.
+func (t *table) addAttributes(series, line Row) Row {
+	if series == nil {
+		series = make(Row, len(t.columns))
 	}
-	next := slices.Clone(old)
 	for i, name := range t.columns {
 		c := &t.schema.Columns[schemas.ColumnIndex(t.schema, name)]
 		if i != t.label && (c.Feature() || c.Entity) {
-			next[i] = cmp.Or(line.Row[i], old[i])
+			series[i] = cmp.Or(series[i], line[i])
 		}
 	}
-	if versions != nil && slices.Equal(old, next) {
-		return versions
-	}
-	return append(versions, timedRow{Row: next, time: line.time})
+	return series
 }
 
 // planSetter returns a function that copies the plans of a total to its query. It takes their texts

@@ -76,7 +76,7 @@ func (f *fleet) leadSamples(
 		table, origin := n.testPeriod(recipe)
 		fair := slices.DeleteFunc(slices.Clone(n.testRecords), func(r *record) bool {
 			s, step := recipe.Locate(table, r.row)
-			return step-leads < origin || !table.Includes(s, step-leads)
+			return step-leads < origin || !table.IsActive(s, step-leads)
 		})
 		share := float64(len(n.test)) / float64(len(f.data.TestRows))
 		samples = append(samples, sampleOf(fair, 1+int(share*maxLeadForecasts)/leads, rng))

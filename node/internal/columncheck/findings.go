@@ -66,7 +66,8 @@ func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Finding
 	var numbers []watched
 	table := rows.Schema()
 	for _, c := range j.schema.Columns {
-		if u, ok := j.Usual[c.Name]; ok && c.Since == "" { // dates have no unit
+		summed := c.Name == j.schema.Label && schemas.HasTotals(j.schema) // lines are smaller than totals
+		if u, ok := j.Usual[c.Name]; ok && !summed && c.Since == "" {     // dates have no unit
 			if p := spanOf(table, c.Name); p.to > 0 {
 				numbers = append(numbers, watched{validate.UnitCheck{Typical: u.TypicalRange},
 					c.Name, p.from})

@@ -51,7 +51,9 @@ func (w *Monitor) alertsOf(
 			Fix: "check what has changed in the rows or their labels; if they are correct, the job " +
 				"must train on them" + askOperator})
 	}
-	if line, note := w.verdict(h, periods, validation); hasVerdict(line, scorecard.NotBetter) {
+	line, note := w.verdict(h, periods, validation)
+	if hasVerdict(line, scorecard.NotBetter) &&
+		!(h.Totals && metricfmt.KeepsUp(line.Served, line.Baseline)) {
 		all = append(all, alerts.Alert{Code: overview.Baseline, Model: m.Model,
 			Text: m.Model + ": " + line.String(),
 			Fix:  note + metricfmt.BaselineFix(line.Log(), line.Served < line.Baseline) + askOperator})

@@ -12,6 +12,8 @@ import (
 // history holds the live metrics and drift results of one model. Its slices and maps are
 // copy-on-write: they are replaced, never modified in place.
 type history struct {
+	Totals bool `json:"totals,omitempty"` // whether the model forecasts totals
+
 	// Mark records how far evaluation has progressed through the table's rows, in order of arrival.
 	// Rows after Mark still have to be evaluated. Earlier rows are either included in Periods
 	// already, or skipped because the model may have been trained on them.

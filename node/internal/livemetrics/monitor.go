@@ -360,6 +360,7 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		h.dropOtherColumns(m.Schema)
 	}
 	h.setMetric(g.Task.Figures()[0], predictor.IsBaskets(m), schemas.IsEventLog(m.Schema))
+	h.Totals = schemas.HasTotals(m.Schema)
 	h.syncImports(imports)
 	// An erasure has destroyed the personal or local model since today's rows were scored. Today's
 	// scores can no longer be recomputed, so finalise them.

@@ -110,6 +110,7 @@ func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	// The table's schema decides how rows are stored, whatever the job's schema says.
 	if err := cmp.Or(protect.CheckInherited(job.privacy, table.HasInherited()),
 		protect.CheckGroupSplit(job.privacy, table.SplitsGroupsByPeriod()),
+		protect.CheckTotals(job.privacy, table.Schema()),
 		protect.CheckLabelDelay(job.privacy, table.Schema())); err != nil {
 		return refusal.New(fmt.Sprintf("job %s cannot use table %s: %v", job.Name, schema.Name, err),
 			reasons.OtherSchema, redactedDifference)

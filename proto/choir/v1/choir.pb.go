@@ -17,11 +17,12 @@
 package choirv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -6491,6 +6492,7 @@ type Standing struct {
 	Baskets       *EvaluationSum `protobuf:"bytes,8,opt,name=baskets,proto3" json:"baskets,omitempty"`
 	Scorecard     *Scorecard     `protobuf:"bytes,9,opt,name=scorecard,proto3" json:"scorecard,omitempty"` // the source of `metric` and `baseline`; absent if they are pooled
 	First         bool           `protobuf:"varint,10,opt,name=first,proto3" json:"first,omitempty"`       // true for the first release that has this backtest
+	Totals        bool           `protobuf:"varint,11,opt,name=totals,proto3" json:"totals,omitempty"`     // true if the release's job forecasts totals
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6591,6 +6593,13 @@ func (x *Standing) GetScorecard() *Scorecard {
 func (x *Standing) GetFirst() bool {
 	if x != nil {
 		return x.First
+	}
+	return false
+}
+
+func (x *Standing) GetTotals() bool {
+	if x != nil {
+		return x.Totals
 	}
 	return false
 }
@@ -21084,7 +21093,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\averdict\x18\x05 \x01(\tR\averdict\x12%\n" +
 	"\x0eoffset_removed\x18\x06 \x01(\bR\roffsetRemoved\x12+\n" +
 	"\x11average_precision\x18\a \x01(\x03R\x10averagePrecision\x12-\n" +
-	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\"\x89\x03\n" +
+	"\x12baseline_precision\x18\b \x01(\x03R\x11baselinePrecision\"\xa1\x03\n" +
 	"\bStanding\x12(\n" +
 	"\x06metric\x18\x01 \x01(\v2\x10.choir.v1.FigureR\x06metric\x12,\n" +
 	"\bbaseline\x18\x02 \x01(\v2\x10.choir.v1.FigureR\bbaseline\x12!\n" +
@@ -21096,7 +21105,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\abaskets\x18\b \x01(\v2\x17.choir.v1.EvaluationSumR\abaskets\x121\n" +
 	"\tscorecard\x18\t \x01(\v2\x13.choir.v1.ScorecardR\tscorecard\x12\x14\n" +
 	"\x05first\x18\n" +
-	" \x01(\bR\x05first\"\xf2\x01\n" +
+	" \x01(\bR\x05first\x12\x16\n" +
+	"\x06totals\x18\v \x01(\bR\x06totals\"\xf2\x01\n" +
 	"\bBacktest\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value\x12\x1a\n" +

@@ -185,7 +185,7 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	}
 	if schemas.HasTotals(s) {
 		w.line("history: ", s.History, "totals: each node sums the rows by step and by the first entity, "+
-			"and a step without rows counts as 0; see docs/how-to/history.md")
+			"and a step without rows counts as 0; see docs/how-to/forecast.md")
 	} else if s.History != nil {
 		w.line("history: ", s.History, "each node computes inputs from the earlier rows of these "+
 			"entities; see docs/how-to/history.md")

@@ -35,7 +35,7 @@ const (
 	lineNarrow      // the stored row lacks a column that later files may have
 	lineSessionless // the event has no session
 	lineSummed      // the table has totals, so a corrected quantity must not count twice
-	lineTimed       // it also has a time of day
+	lineSpecific    // it also has a customer or a time of day
 )
 
 // maxSetLines bounds memory use. A larger set is no order, and is merged in parts as if it had no
@@ -83,6 +83,8 @@ func (p *linePairs) describer(tx *table.Tx, absent []string) func(schemas.Row) (
 	inputs := newRowHasher(s, func(c column) bool {
 		return !isAmong(absent, c) && !isAmong(added, c) && (c.Name != s.Label || p.items)
 	})
+	lacksID := inputs.omitKeptIDs(s)
+	ownerAt := -1
 	timeAt, groupAt, quantityAt, labelAt, byCustomer := -1, -1, -1, s.LabelPlace(), false
 	for _, c := range s.Columns {
 		switch at := tx.Shape().Columns[c.Name][0]; {
@@ -92,6 +94,8 @@ func (p *linePairs) describer(tx *table.Tx, absent []string) func(schemas.Row) (
 			groupAt, byCustomer = at, c.Owner
 		case c.Quantity, schemas.HasTotals(s) && c.Name == s.Label:
 			quantityAt = at
+		case c.Owner:
+			ownerAt = at
 		}
 	}
 	kinds := rowKinds{shape: tx.Shape(), columns: added, seen: map[string]bool{}}
@@ -105,13 +109,13 @@ func (p *linePairs) describer(tx *table.Tx, absent []string) func(schemas.Row) (
 		if !has(labelAt) {
 			flags |= lineOpen
 		}
-		if kinds.of(row) != "" {
+		if kinds.of(row) != "" || lacksID(row) {
 			flags |= lineNarrow
 		}
 		if schemas.HasTotals(s) && has(timeAt) {
 			flags |= lineSummed
-			if hasTimeOfDay(row[timeAt], zone) {
-				flags |= lineTimed
+			if has(ownerAt) || hasTimeOfDay(row[timeAt], zone) {
+				flags |= lineSpecific
 			}
 		}
 		l := line{lineSet: set.hash(row)[0], lineInputs: inputs.hash(row)[0],
@@ -221,10 +225,10 @@ func (p *linePairs) pairLines(grouped bool) error {
 	}
 	// No final label changes, so one more row in a file is at most one more row for a private job.
 	p.pairBy(inputs, lineOpen, 0)
-	// Private jobs cannot use a table with totals. There, another quantity at the same time is a
-	// correction. With only a date it may be a late line, unless the file repeats most of that day.
-	p.pairBy(inputs, lineTimed, 0)
-	if len(p.found) > len(p.stored) {
+	// With totals, which private jobs refuse, another quantity at the same time is a correction. With
+	// only a date it may be another sale, unless the file repeats nine in ten of the day's other lines.
+	p.pairBy(inputs, lineSpecific, 0)
+	if len(p.found) >= max(9*(len(p.stored)-1), 2) {
 		p.pairBy(inputs, lineSummed, 0)
 	}
 	p.ambiguous += min(len(p.stored), len(p.file))

@@ -270,6 +270,22 @@ func newRowHasher(schema *schemas.Schema, counts func(*schemas.Column) bool) *ro
 	return h
 }
 
+// omitKeptIDs makes the hasher compare entities only by their hashes. It returns a test for the rows
+// that were stored before the table kept their ids.
+func (h *rowHasher) omitKeptIDs(s *schemas.Schema) (lacksID func(schemas.Row) bool) {
+	var ends []int
+	for i := range s.Columns {
+		if c := &s.Columns[i]; schemas.KeepsID(c) {
+			from, to := s.Place(c.Name)
+			h.places = slices.DeleteFunc(h.places, func(at int) bool { return from < at && at < to })
+			ends = append(ends, to-1)
+		}
+	}
+	return func(row schemas.Row) bool {
+		return slices.ContainsFunc(ends, func(at int) bool { return math.IsNaN(row[at]) })
+	}
+}
+
 func (h *rowHasher) hash(row schemas.Row) overlap.Hash {
 	row = h.hashed.asHashes(row, &h.row)
 	for i, at := range h.places {

@@ -67,7 +67,7 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
 	f.file.to.Import.ByPeriod = src.hasDefaultSplit() && tx.SplitsByPeriod()
 	f.owners, f.clock = im.table.NewGroupOwners(tx.Schema()), im.newEventClock()
-	f.days = totals.NewDays(tx.Schema())
+	f.days = totals.NewDays(tx.Schema(), tx.Now())
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = math.MinInt64 // add raises it to the time of the newest row
 	}

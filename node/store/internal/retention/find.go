@@ -256,7 +256,7 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 		if !o.wants(visitors, row, &found.Ownerless) {
 			return
 		}
-		if pass.Schema().LogPredictions && !o.Nobody {
+		if pass.Schema().LogPredictions && keys != nil && !o.Nobody {
 			key, ok := predictionlog.KeyOf(keys, row)
 			owned[key] = ok
 		}

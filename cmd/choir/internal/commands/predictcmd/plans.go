@@ -41,16 +41,21 @@ func (c *Command) readPlans(
 	var body bytes.Buffer
 	out, columns, isOwn := csv.NewWriter(&body), totals.PlanColumns(s.Schema), c.ownPlans(s.Schema)
 	_ = out.Write(columns) // a buffer cannot fail
+	rows, own := 0, 0
 	err = scoring.ReadPlans(file, filepath.Base(c.Values[0]), kind, how, s.Schema, warn,
 		func(file *readers.Scoring, row schemas.Row) error {
-			if !isOwn(file) {
+			if rows++; !isOwn(file) {
 				return nil
 			}
+			own++
 			return out.Write(planCells(s.Schema, columns, file, row))
 		})
 	out.Flush()
 	if err != nil {
 		return nil, usererr.WithHint(err, rowsHint(err, s.Schema))
+	}
+	if rows > 0 && own == 0 {
+		warn("all rows of the plans name other shops; check the spelling of this one")
 	}
 	return body.Bytes(), nil
 }

@@ -1,0 +1,74 @@
+package historycache
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+)
+
+func TestTotalsFollowTheLines(t *testing.T) {
+	s := &schemas.Schema{Name: "lines", Unit: "line", Label: "n", Grow: true, ReplaceGroups: true,
+		LogPredictions: true,
+		History:        &schemas.History{By: []string{"item"}, Horizon: "2d", Step: "1d", Totals: true},
+		Columns: []schemas.Column{{Name: "at", Kind: schemas.Time}, {Name: "customer", Owner: true},
+			{Name: "item", Entity: true}, {Name: "n", Kind: schemas.Numeric, Max: 50}}}
+	s.Complete()
+	tables := storetest.Tables(t, t.TempDir())
+	table := tables.Main()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	var l *Lookup
+	file := func(lines ...string) string {
+		return "at,customer,item,n\n2024-01-" + strings.Join(lines, "\n2024-01-")
+	}
+	add := func(lines ...string) { storetest.Import(t, table, "", file(lines...)) }
+	want := func(after, want string) uint64 {
+		t.Helper()
+		sums, err := l.Totals()
+		must(nil, err)
+		tea, got := sums.Active(sums.End() - 1)[0], []float64{}
+		for step := sums.End() - 5; step < sums.End(); step++ {
+			got = append(got, sums.Total(tea, step))
+		}
+		if fmt.Sprint(got) != want || tea.Names[0] != "tea" {
+			t.Errorf("after %s: %v sold %v, want %s", after, tea.Names, got, want)
+		}
+		return sums.Version
+	}
+	old, err := schemas.ParseSchema([]byte(strings.NewReplacer(`,"totals":true`, "", `,"keep":true`, "",
+		`,"logPredictions":true`, "").Replace(string(s.Encode()))))
+	must(nil, err)
+	must(nil, table.SetSchema(old))
+	add("01 09:00,ann,tea,1", "01 18:00,,tea,2", "02 18:00,bob,tea,4")
+	must(nil, table.SetSchema(s))
+	l = new(Cache).Lookup(table, s.WithoutKeys())
+	add("01 09:00,ann,tea,1", "01 18:00,,tea,2", "02 18:00,bob,tea,4")
+	want("an upgrade and a repeated import", "[NaN NaN NaN 3 4]")
+	add("02 18:00,bob,tea,4", "04 18:00,cy,tea,1")
+	add("02 18:00,bob,tea,4", "04 18:00,cy,tea,1", "05 18:00,cy,tea,2")
+	want("overlapping exports", "[3 4 0 1 2]")
+	add("02 10:00,dan,tea,3")
+	want("a late line", "[3 7 0 1 2]")
+	add("02 10:00,dan,tea,5")
+	want("a correction", "[3 9 0 1 2]")
+	add("02 10:00,dan,tea,-1")
+	before := want("a return", "[3 8 0 1 2]")
+	must(table.Append(t.Context(), strings.NewReader(file("06 09:00,eve,tea,1")), store.Source{}, ""))
+	if want("a line of an unfinished day", "[3 8 0 1 2]") != before {
+		t.Error("that line made the node sum all lines again")
+	}
+	ann, err := tables.FindOwner(t.Context(), "ann", false)
+	must(nil, err)
+	must(nil, tables.Erase(t.Context(), ann))
+	want("an erasure", "[2 8 0 1 2]")
+	must(table.Delete(table.List()[1].ID))
+	want("a deleted import", "[2 8 NaN NaN 2]")
+}
