@@ -51,7 +51,8 @@ func InputsDigest(s *schemas.Schema) string {
 		horizon, step := schemas.HorizonAndStep(s.History)
 		columns = append(columns, fmt.Sprint("history ", horizon, step))
 	}
-	if h := s.History; schemas.HasTotals(s) {
+	h := s.History
+	if schemas.HasTotals(s) {
 		columns = append(columns,
 			fmt.Sprintf("totals %q %q", h.By[0], slices.Sorted(slices.Values(h.Plans))))
 	}

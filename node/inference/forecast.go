@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
+	"choir.example/internal/predict/plansfile"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 )
@@ -128,7 +129,7 @@ func (f *forecaster) readPlans(body []byte) error {
 	if err != nil {
 		return err
 	}
-	return scoring.ReadPlans(bytes.NewReader(body), "plans", readers.Format(src.Format), src.CSV,
+	return plansfile.Read(bytes.NewReader(body), "plans", readers.Format(src.Format), src.CSV,
 		scoring.WithTableOptions(m.Schema, f.table.Schema()), func(text string) { f.warn(text) },
 		func(_ *readers.Scoring, row schemas.Row) error { return f.grid.Plan(row) })
 }

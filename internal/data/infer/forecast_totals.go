@@ -66,7 +66,8 @@ func (f *forecast) steps(s *schemas.Schema) []int {
 	steps := make([]int, len(f.times))
 	periods := schemas.Periods{Days: int(f.step / day), Zone: s.Zone()}
 	for i, t := range f.times {
-		if steps[i] = int(t / f.step.Seconds()); periods.Exist() {
+		steps[i] = int(t / f.step.Seconds())
+		if periods.Exist() {
 			steps[i], _ = periods.At(t)
 		}
 	}

@@ -63,7 +63,8 @@ func (m *Model) sumPositions(y []float64, season int) {
 			include(end, 1)
 			include(end-season, -1)
 		}
-		if weight *= growth; math.IsNaN(value) || factors < rounding || sum < rounding {
+		weight *= growth
+		if math.IsNaN(value) || factors < rounding || sum < rounding {
 			continue
 		}
 		p, level := &m.positions[i%season], weight*sum/factors

@@ -99,7 +99,8 @@ func (r *Recipe) FillAt(t *Table, row schemas.Row, lead int) {
 		features = r.appendFeatures(features, t, s, row, origin, step)
 	}
 	for i := range r.columns {
-		if c := &r.columns[i]; i < len(features) && !math.IsNaN(features[i]) {
+		c := &r.columns[i]
+		if i < len(features) && !math.IsNaN(features[i]) {
 			row[r.lead+i] = min(max(features[i], c.Min), c.Max)
 		} else {
 			row[r.lead+i] = math.NaN() // the bits of a computed NaN differ between processors

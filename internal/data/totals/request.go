@@ -122,7 +122,8 @@ func (t *Table) Warnings(now time.Time) (all []string) {
 func (t *Table) longestClosure(last int) (longest int) {
 	run := 0
 	for _, closed := range t.closed[len(t.closed)-last:] {
-		if run++; !closed {
+		run++
+		if !closed {
 			run = 0
 		}
 		longest = max(longest, run)

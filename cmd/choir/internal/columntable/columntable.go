@@ -146,7 +146,8 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 	if label && schemas.IsForecast(s) {
 		details = append(details, "forecast "+s.History.Horizon+" ahead")
 	}
-	if h := s.History; schemas.HasTotals(s) {
+	h := s.History
+	if schemas.HasTotals(s) {
 		add(label, "summed in steps of "+h.Step)
 		add(slices.Contains(schemas.EntityColumns(s, h.By[0]), own.Name), "identifies a series")
 		add(has[Input] && !slices.Contains(h.Plans, own.Name), "attribute")

@@ -36,7 +36,8 @@ func sumLines(
 		}
 		size := set.Len()
 		_ = out.Write(cells)
-		if out.Flush(); set.Len() > limit {
+		out.Flush()
+		if set.Len() > limit {
 			set.Truncate(size)
 			break
 		}

@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
-	"choir.example/internal/predict/scoring"
+	"choir.example/internal/predict/plansfile"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 )
@@ -42,9 +42,10 @@ func (c *Command) readPlans(
 	out, columns, isOwn := csv.NewWriter(&body), totals.PlanColumns(s.Schema), c.ownPlans(s.Schema)
 	_ = out.Write(columns) // a buffer cannot fail
 	rows, own := 0, 0
-	err = scoring.ReadPlans(file, filepath.Base(c.Values[0]), kind, how, s.Schema, warn,
+	err = plansfile.Read(file, filepath.Base(c.Values[0]), kind, how, s.Schema, warn,
 		func(file *readers.Scoring, row schemas.Row) error {
-			if rows++; !isOwn(file) {
+			rows++
+			if !isOwn(file) {
 				return nil
 			}
 			own++

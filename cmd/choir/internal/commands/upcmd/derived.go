@@ -65,7 +65,8 @@ func derivations(s *schemas.Schema) []derivation {
 		add("baskets", "the items that were bought together, how often and how recently",
 			func(c schemas.Column) bool { return c.Owner || ofPurchase(c) }, s.Label)
 	}
-	if h := s.History; schemas.HasTotals(s) {
+	h := s.History
+	if schemas.HasTotals(s) {
 		add("totals", "the sum for each "+h.By[0]+" and step of "+h.Step+", or 0 without rows", isTime,
 			append(schemas.EntityColumns(s, h.By[0]), s.Label)...)
 	}

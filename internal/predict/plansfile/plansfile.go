@@ -1,4 +1,5 @@
-package scoring
+// Package plansfile reads the planned inputs of a forecast, for choir predict and for nodes.
+package plansfile
 
 import (
 	"errors"
@@ -12,9 +13,9 @@ import (
 	"choir.example/internal/data/totals"
 )
 
-// ReadPlans reads a file of plans into rows of a release's schema. It must have all of
+// Read reads a file of plans into rows of a release's schema. It must have all of
 // totals.PlanColumns, so that a misspelt name does not pass as a missing value.
-func ReadPlans(
+func Read(
 	r io.Reader, name string, kind readers.Format, how readers.CSV, release *schemas.Schema,
 	warn func(string), each func(*readers.Scoring, schemas.Row) error,
 ) error {
