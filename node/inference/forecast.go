@@ -12,10 +12,10 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/plansfile"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
-	"choir.example/internal/predict/plansfile"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 )

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/plansfile"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
-	"choir.example/internal/predict/plansfile"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 )
