@@ -60,7 +60,7 @@ def main() -> None:
         rows.to_csv(site.home / "demand.csv", index=False)
         start = (START + pd.Timedelta(days=first)).date()
         command = f"simulate replay demand.csv --label orders --nodes-by shop --every {args.every}d --from {start}"
-        result = json.loads(site.run(*command.split(), "-o", "json", *flags))
+        result = json.loads(site.run(*command.split(), "--keep=rain", "--keep=offer", "-o", "json", *flags))
     for key in "served", "first_model", "trivial":
         print(f"choir, {key}: RMSE {result[key]['rmse']:.1f}")
 
