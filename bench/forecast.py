@@ -94,9 +94,10 @@ def report(title: str, rows: pd.DataFrame) -> pd.DataFrame:
     squares = rows.drop(columns=["sold", "low", "high"]).sub(rows.sold, axis=0) ** 2
     rmse = pd.DataFrame({f"days 1-{n}": squares.query(f"lead <= {n}").mean() ** 0.5 for n in (3, HORIZON)})
     short, long = rmse.loc["choir"] / rmse.drop("choir").min()
+    covered = rows.sold.between(rows.low, rows.high).mean()
     print(
         f"{title}: RMSE over the best rival's {short:.3f} and {long:.3f}; forecast over sold "
-        f"{rows.choir.sum() / rows.sold.sum():.2f}; intervals cover {rows.sold.between(rows.low, rows.high).mean():.0%}",
+        f"{rows.choir.sum() / rows.sold.sum():.2f}; intervals cover {covered:.0%}",
         flush=True,
     )
     return rmse

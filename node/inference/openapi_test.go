@@ -246,6 +246,10 @@ func checkOperation(t *testing.T, page *described, o operation, method, path str
 			if name != "unseen" { // that case keeps the table without items
 				useItemTable(t, s)
 			}
+		case strings.HasSuffix(path, "/forecast") && name == "no store":
+			useForecast(t, s, "")
+		case strings.HasSuffix(path, "/forecast"):
+			useForecast(t, s, teaLines)
 		case strings.HasSuffix(path, "/rows"):
 			c.body = nodetest.CSV(2)
 		case strings.HasSuffix(path, "/feedback"):

@@ -124,6 +124,8 @@ func (f *forecast) whyNoTotals(s *schemas.Schema, by []string, firstTime float64
 	switch label := s.LabelColumn(); {
 	case label.Kind != schemas.Numeric || label.Duration != "":
 		return "the label " + s.Label + " is not an amount"
+	case f.areRegularOrders(s, by):
+		return "each row is a customer's order"
 	case s.LabelDelay != "" || schemas.HasPending(label):
 		return "the label has a delay or pending values"
 	case !schemas.IsTotalsStep(f.step) || firstTime <= 366*secondsPerDay:
@@ -141,6 +143,14 @@ func (f *forecast) whyNoTotals(s *schemas.Schema, by []string, firstTime float64
 		}
 	}
 	return ""
+}
+
+// areRegularOrders reports whether the rows are customers' orders that happen to be evenly spaced.
+// Unless the user asks for a forecast, each is predicted from its own columns.
+func (f *forecast) areRegularOrders(s *schemas.Schema, by []string) bool {
+	customer := schemas.CustomerColumn(s)
+	return f.choices.Horizon == "" && customer != "" &&
+		!slices.Contains(f.entityColumns(by...), f.column(customer))
 }
 
 // hasUnknownSteps reports whether series have gaps that are probably not zeros: if no value comes
@@ -179,8 +189,10 @@ func (f *forecast) finish(d *Draft, before *schemas.Schema) error {
 	} else if s.LabelColumn().Kind == schemas.Numeric {
 		f.warnOfAbsentZeros(d, f.set)
 	}
-	f.keepKnownInputs(d, sparse)
-	f.keepCalendar(d)
+	if !f.areRegularOrders(s, s.History.By) {
+		f.keepKnownInputs(d, sparse)
+		f.keepCalendar(d)
+	}
 	if f.choices.Key == nil && !s.Keyed() {
 		f.setStepKey(d)
 	}

@@ -56,7 +56,7 @@ func cellFormat(
 	case c.Kind == schemas.Key || c.Owner:
 		numbers := runningNumbers{}
 		return func(row schemas.Row) string { return numbers.of(row[from]) }
-	case c.Kind == schemas.Text || c.Hashed: // only the lines have the original text
+	case c.Hashed: // only the lines have the original text
 		texts := map[uint64]string{}
 		for i, line := range lines {
 			texts[totals.HashOf(line[from:to])] = records[i+1][field]

@@ -23,7 +23,7 @@ func TestPublicSetHasTotalsButNoIDs(t *testing.T) {
  history: {by: [item, brand], horizon: 1d, step: 1d, totals: true},
  columns: [{name: order, group: true}, {name: customer, owner: true}, {name: item, entity: true},
   {name: brand, entity: true}, {name: at, kind: time, zone: Asia/Tokyo},
-  {name: note, kind: text, length: 4, buckets: 64, words: 1},
+  {name: note, kind: id, hashed: true, max: 64},
   {name: sold, kind: numeric, max: 9}]}`})
 	s, err := rowsfile.ReadSchema(filepath.Join(dir, "schema.yaml"))
 	if err != nil {

@@ -1,0 +1,69 @@
+package inference
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/model"
+	"choir.example/node/internal/historycache"
+	"choir.example/node/internal/storetest"
+)
+
+// useForecast makes the server's model a forecast from the given lines of item, at, offer and n.
+func useForecast(t *testing.T, s *Server, lines string, plans ...string) {
+	own := &schemas.Schema{Name: "toy", Unit: "line", Label: "n", History: &schemas.History{
+		By: []string{"item"}, Horizon: "3d", Step: "1d", Totals: true, Plans: plans},
+		Columns: []schemas.Column{{Name: "item", Entity: true}, {Name: "at", Kind: schemas.Time},
+			{Name: "offer", Kind: schemas.Boolean}, {Name: "n", Kind: schemas.Numeric, Max: 99}}}
+	own.Complete()
+	s.deps.Store, s.deps.Histories = storetest.Open(t, t.TempDir()), &historycache.Cache{}
+	if err := s.deps.Store.SetSchema(own); err != nil {
+		t.Fatal(err)
+	}
+	if lines != "" {
+		storetest.Import(t, s.deps.Store, "", "item,at,offer,n\n"+lines)
+	}
+	job := own.WithoutKeys()
+	stats, err := schemas.NewStatistics(job, schemas.Collect(job,
+		[]schemas.Row{make(schemas.Row, job.Values()), slices.Repeat(schemas.Row{1}, job.Values())}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	spec := model.MLP(job.Features(), 4)
+	spec.Loss = "squared"
+	network, err := spec.Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Swap(&model.Model{Name: "toy", Variant: "float32", Network: network, Schema: job,
+		Statistics: stats, Params: network.Initial(1)}, 8, [32]byte{8})
+}
+
+const teaLines = "tea,2024-01-01,no,2\njam,2024-01-02,no,1\ntea,2024-01-03,yes,4\n"
+
+func TestForecastRequests(t *testing.T) {
+	s, path := answeringServer(t), "/v2/models/toy/forecast"
+	useForecast(t, s, teaLines, "offer")
+	const plan = `[{"item": "tea", "at": "2024-01-04", "offer": true}]`
+	if w := ask(s.handler(), "POST", path, plan, nil); w.Code != 401 {
+		t.Errorf("without the token: %d %s", w.Code, w.Body)
+	}
+	for _, c := range []struct {
+		query, body string
+		code        int
+		want        string
+	}{
+		{"?next=2", plan, 200, `"steps":["2024-01-04","2024-01-05"],"series":[{"id":{"item":"jam"}`},
+		{"", plan, 200, "lack values for 5 forecasts"},
+		{"", "", 400, "needs plans"},
+		{"?next=4", plan, 400, "expected 1 to 3 steps"},
+		{"?nxet=2", plan, 400, "expected next=N"},
+	} {
+		w := ask(s.handler(), "POST", path+c.query, c.body, s.token.show)
+		if w.Code != c.code || !strings.Contains(w.Body.String(), c.want) {
+			t.Errorf("%q with %q: %d %s", c.query, c.body, w.Code, w.Body)
+		}
+	}
+}
