@@ -64,14 +64,13 @@ type attester struct {
 }
 
 // run keeps the signed log head up to date. Nodes need a signed head as proof that the following
-// audit records were committed: releases, erasure orders, recall orders, and commands to regroup a
-// masked job's fixed sets. Whenever such a record is added or the roster changes, the coordinators
-// are asked to sign a new head.
+// audit records were committed: releases, erasure orders, recall orders, regroupings and key
+// replacements. Whenever such a record is added or the roster changes, the coordinators are asked
+// to sign a new head.
 func (a *attester) run(ctx context.Context) {
 	releases, read, lastReported := map[releaseName]uint64{}, uint64(0), ""
-	// `regrouped` is the number of audit records up to and including the latest command to regroup
-	// a job's fixed sets. To prove that command to nodes, a signed log head must cover all these
-	// records.
+	// `regrouped` is the number of audit records up to and including the latest change to fixed
+	// sets. To prove that change to nodes, a signed log head must cover all these records.
 	regrouped := uint64(0)
 	for ctx.Err() == nil {
 		changed := a.replica.Changed()
@@ -84,6 +83,9 @@ func (a *attester) run(ctx context.Context) {
 					releases[releaseName{r.Model, r.Version}] = read
 				}
 				if r, ok := r.(*audit.JobControlled); ok && r.Action == audit.ActionRegroup {
+					regrouped = read + 1
+				}
+				if r.Kind() == audit.KindKeyReplaced {
 					regrouped = read + 1
 				}
 			}

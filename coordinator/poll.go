@@ -292,6 +292,9 @@ func (c nodesService) task(
 		if !protocol.TreeEdits.In(t.Protocol) && r.Shadow == r.Model {
 			t.Shadowed = false
 		}
+		if r.Masks != nil && !device.IsName(node) {
+			t.LastReplacement = lastReplacement(s).Index
+		}
 		t.Next = c.rounds.Next(s, name, r)
 		// Give the node the full round duration, no matter when the round opened. This masked round
 		// forms new groups, so each step of its protocol has a separate deadline.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/protect"
@@ -50,7 +51,7 @@ func (c successionsService) Succeed(
 	// The rows have moved to a different node, so commit the transfer. A node that only recovers
 	// its own lost ledger needs no commit.
 	case r.From != r.Node:
-		if err := c.commitSuccession(ctx, r); err != nil {
+		if err := c.commitSuccession(ctx, r, req.Replacement); err != nil {
 			return nil, err
 		}
 	}
@@ -62,7 +63,9 @@ func (c successionsService) Succeed(
 		return nil, err
 	}
 	jobs, err := json.Marshal(paidByJob(l, holders))
-	return &choirv1.SucceedReply{Spent: spent, Entered: entered, Jobs: jobs}, err
+	replaced := slices.ContainsFunc(c.replica.State().Replacements,
+		func(x state.Replacement) bool { return x.From == r.From && x.Node == r.Node })
+	return &choirv1.SucceedReply{Spent: spent, Entered: entered, Jobs: jobs, Replaced: replaced}, err
 }
 
 // paidByJob returns, for each job, the maximum privacy spending among the given nodes.
@@ -80,7 +83,9 @@ func paidByJob(l audit.Ledger, nodes []string) map[string]protect.Spent {
 	return jobs
 }
 
-func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succeeded) error {
+func (c successionsService) commitSuccession(
+	ctx context.Context, r *audit.Succeeded, replacement []byte,
+) error {
 	s := c.replica.State()
 	// Validate the transfer before proposing it, so that an invalid request adds no entry to the
 	// Raft log.
@@ -92,9 +97,12 @@ func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succe
 	//     transfers. There is nothing to transfer, so no upgrade is required.
 	if err == nil && !known &&
 		(r.Basis != audit.BasisUnspent || protocol.Successions.In(s.Speaks())) {
-		err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SucceedNode{
-			SucceedNode: &choirv1.SucceedNode{Record: audit.Encode(r), TimeMs: c.deps.Now().UnixMilli()},
-		}}, nil)
+		cmd := &choirv1.SucceedNode{Record: audit.Encode(r), TimeMs: c.deps.Now().UnixMilli()}
+		if len(replacement) > 0 && c.canReplace(ctx, s, r.From) {
+			cmd.Replacement = replacement
+		}
+		err = c.proposer.Commit(ctx,
+			&choirv1.Command{Body: &choirv1.Command_SucceedNode{SucceedNode: cmd}}, nil)
 	}
 	if err != nil {
 		return rpcError("take over privacy budget", err)

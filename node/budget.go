@@ -11,6 +11,7 @@ import (
 
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/identity"
+	"choir.example/node/internal/moving"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/transport"
@@ -174,6 +175,13 @@ func (c *Controller) Succeed(ctx context.Context, claim Claim) (*Spent, error) {
 func (n *Node) sendClaim(
 	ctx context.Context, req *choirv1.SucceedRequest,
 ) (*choirv1.SucceedReply, error) {
+	m, err := moving.Read(n.cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	if m != nil {
+		req.Replacement = m.Replacement // coordinators ignore it in claims for other nodes
+	}
 	return n.client.ClaimSuccession(ctx, req, budget.IsDefinitive)
 }
 

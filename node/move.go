@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/moving"
+	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
 
@@ -34,6 +36,9 @@ type moveState struct {
 	HasTables bool         `json:"has_tables"`
 	// Complete lists the tables whose snapshot knows every row key that the shop has ever stored.
 	Complete []string `json:"complete"`
+	// Delegation lets MoveKey sign the successor's key. Both are nil if Move.TrustLog is true.
+	Delegation *audit.KeyReplaced `json:"delegation,omitempty"`
+	MoveKey    ed25519.PrivateKey `json:"move_key,omitempty"`
 }
 
 // innerPassphrase satisfies the backup format, which is always encrypted. It protects nothing: the
@@ -118,6 +123,14 @@ func ExportMove(
 	}
 	if s.Ledger, err = n.budget.Retire(ctx, heir); err != nil {
 		return err
+	}
+	// A lost successor may have unmasked sums that these mask records lack.
+	if !m.TrustLog {
+		if s.MoveKey, err = seal.NewKey(deps.Rand); err != nil {
+			return err
+		}
+		s.Delegation = &audit.KeyReplaced{Cluster: n.id.Root.Subject.CommonName, From: m.From, Node: m.To}
+		s.Delegation.Delegate(n.id.Key, s.MoveKey)
 	}
 	if s.Files, err = moving.ReadFiles(cfg.Dir, dataKey); err != nil {
 		return err

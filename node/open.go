@@ -241,7 +241,7 @@ func (n *Node) connectWorker() {
 	n.sessions = masking.New(masking.Deps{
 		Key: n.id.Key, Rand: n.deps.Rand, Log: n.deps.Log, Records: n.trainer.Records,
 		Ended: n.worker.SessionEnded, Step: n.observeStep, Masked: n.observeMasked,
-		Exchange: n.exchange, Committed: n.witness.Verify,
+		Exchange: n.exchange, Committed: n.witness.Verify, Replacements: n.client.ListReplacements,
 	})
 	n.worker.Sessions, n.trainer.Sessions, n.trainer.Fetch = n.sessions, n.sessions, fetcher.Fetch
 }

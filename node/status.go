@@ -107,6 +107,8 @@ type Status struct {
 	// Masks holds the node owner's requirements for secure aggregation. It is nil if unmasked
 	// updates are allowed.
 	Masks *MaskPolicy `json:"masks,omitempty"`
+	// MovedPeers lists the pins that now apply to a peer's successor.
+	MovedPeers masking.Replacements `json:"moved_peers,omitempty"`
 	// Masking lists the masked rounds in which the node is currently participating.
 	Masking []MaskedRound `json:"masking,omitempty"`
 	// Worth holds the models' metrics on this node's rows. It is never sent to the coordinators.
@@ -199,7 +201,9 @@ func (n *Node) Status() (*Status, error) {
 	s.URL = n.predictionURL()
 	s.Mended = sealedfile.Repairs(n.cfg.Dir)
 	s.Jobs = jobContributions(s.Sent)
-	s.Masks, s.Masking = n.cfg.rules().MaskPolicy(n.id.Public()), n.sessions.Rounds()
+	moves, _ := n.trainer.Records.Replacements() // the next masked task reports an unreadable file
+	s.Masks, s.MovedPeers = n.cfg.rules().MaskPolicy(n.id.Public(), moves)
+	s.Masking = n.sessions.Rounds()
 	s.Doing, s.Declined = n.worker.Progress.Status()
 	return s, err
 }

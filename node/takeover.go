@@ -3,6 +3,7 @@ package node
 import (
 	"bufio"
 	"context"
+	"crypto/ed25519"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,7 +16,9 @@ import (
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/moving"
+	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // ImportMove enrols a new node, restores the output of ExportMove, and has the coordinators record
@@ -63,7 +66,17 @@ func ImportMove(
 			return err
 		}
 	}
-	if err := n.takeOver(ctx, s.Move); err != nil {
+	if s.Delegation != nil && len(s.MoveKey) == ed25519.PrivateKeySize {
+		s.Delegation.Accept(s.MoveKey, n.id.Key)
+		s.Move.Replacement = audit.Encode(s.Delegation)
+	}
+	if err := moving.Write(cfg.Dir, s.Move, moving.Arriving); err != nil {
+		return err
+	}
+	if err = n.takeOver(ctx, s.Move); err == nil {
+		s.Move.KeptPlace, err = n.hasPlaceOf(ctx, s.Move.From)
+	}
+	if err != nil {
 		return usererr.WithHint(fmt.Errorf("take over from node %s: %w", s.Move.From, err),
 			"the rows have arrived; fix the cause, and run the same command again")
 	}
@@ -129,4 +142,15 @@ func (n *Node) takeOver(ctx context.Context, m Move) error {
 		}
 	}
 	return errors.Join(errors.New("the coordinators have not recorded the succession"), err)
+}
+
+// hasPlaceOf asks whether a recorded succession gave this node the old node's place in fixed sets.
+func (n *Node) hasPlaceOf(ctx context.Context, old string) (bool, error) {
+	for _, h := range n.budget.succession.Read().Succession.Lifted {
+		if h.Node == old {
+			reply, err := n.sendClaim(ctx, &choirv1.SucceedRequest{Record: h.Claim, Key: h.Key})
+			return reply.GetReplaced(), err
+		}
+	}
+	return false, nil
 }

@@ -327,49 +327,6 @@ func TestMovedNodesAreOutstandingUntilTheyFinish(t *testing.T) {
 	})
 }
 
-func TestMoveNamesTheRegroupingThatRestoresReleases(t *testing.T) {
-	tier.Long.Require(t)
-	t.Parallel()
-	moveShop(t, "", func(m *removal, n1 *lifeShop) {
-		all := shops(n1, m.machine("n2"), m.machine("n3"))
-		others := all[1].fingerprint + all[2].fingerprint
-		m.write("peers", "%s", n1.fingerprint+others)
-		for _, s := range all {
-			m.write(s.name+".yaml", "name: %[1]s\ndir: %[1]s\npolicy: {peers: peers}\n", s.name)
-			m.fill(s)
-			m.fillValidation(s)
-		}
-		m.write("job.yaml", "{name: j, schema: visits.yaml, architecture: {name: logistic}, rounds: 2,\n"+
-			"  every: 3m, privacy: {updates: masked}}\n")
-		m.choir("job submit ./job.yaml")
-		time.Sleep(time.Minute)
-		n1.stop()
-		_, warning, _ := m.command("node move --config ./n1.yaml --out ./n1.move --yes")
-		m.wantText(warning, "choir job regroup j\n")
-		// The successor has no policy here, so only the mask records can keep it protected.
-		moved := m.move(n1, "n1-2")
-		m.wantText(fmt.Sprint(m.status(moved).Told), "it has participated in a masked or private job")
-		if used, _ := filepath.Glob(m.path("n1-2/masks/*.used")); len(used) != 1 {
-			m.failf(ruleWorks, "the successor has the mask records %v", used)
-		}
-		release := func() uint64 { return m.status(moved).Models[0].Version }
-		before := release()
-		m.write("peers", "%s", m.status(moved).Fingerprint+"\n"+others)
-		time.Sleep(5 * time.Minute)
-		if release() != before {
-			m.failf(ruleWorks, "the job has released without a regrouping")
-		}
-		alerts, _, _ := m.command("status -o json")
-		m.wantText(alerts, `"run choir job regroup j, `)
-		m.wantText(alerts, "(n1) cannot return")
-		m.choir("job regroup j --yes")
-		time.Sleep(8 * time.Minute)
-		if release() == before {
-			m.failf(ruleWorks, "no release follows the regrouping:\n%s", m.choir("job show j"))
-		}
-	})
-}
-
 func TestMovedRowsAreNotUnseenAndModelsStayBehind(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()

@@ -88,7 +88,8 @@ func (j *Job) Missing(present func(node string) bool) []string {
 }
 
 // Successors returns the nodes that have taken over the rows of a member of a fixed set, but belong
-// to no set themselves. The rows may have passed through other nodes on the way.
+// to no set themselves, as after a restore from a backup. The rows may have passed through other
+// nodes on the way.
 //
 // These nodes may not participate until the job is regrouped. If they formed a new set, the same
 // rows would appear in two different sums, and subtracting the sums could reveal individual values.
@@ -96,7 +97,11 @@ func (s *State) Successors(j *Job) map[string]bool {
 	if j == nil || len(s.Ledger.Successions) == 0 {
 		return nil
 	}
-	return s.linkedBySuccession(slices.Concat(j.Fixed...))
+	found := s.linkedBySuccession(slices.Concat(s.afterMoves(j.Fixed)...))
+	for _, r := range s.Replacements {
+		delete(found, r.From)
+	}
+	return found
 }
 
 // linkedBySuccession returns all other nodes that hold, or once held, the rows of one of the given

@@ -173,6 +173,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.SucceedNode.record":    protocol.Successions,
 	"choir.v1.SucceedNode.time_ms":   protocol.Successions,
 
+	"choir.v1.SucceedNode.replacement": protocol.KeyReplacements,
+
 	"choir.v1.Command.finish_move": protocol.MoveReceipts,
 	"choir.v1.FinishMove.record":   protocol.MoveReceipts,
 	"choir.v1.FinishMove.time_ms":  protocol.MoveReceipts,

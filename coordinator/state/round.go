@@ -188,6 +188,7 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 func (t *transition) roundEnded(j *Job, r *Round) {
 	r.Epochs = nil
 	t.forgetEpochs()
+	t.followMoves(j)
 	j.regroupIfRequested()
 	t.inheritSets(j)
 	t.stopIfRequested(j)

@@ -103,6 +103,8 @@ type State struct {
 
 	Orders audit.Orders `json:",omitempty"`
 	Moves  audit.Moves  `json:",omitempty"`
+	// Replacements lists the moves in which the successor kept the old node's place, oldest first.
+	Replacements []Replacement `json:",omitempty"`
 	// Named becomes true when the audit log first records which person performed an action. From
 	// then on, every action by a person must be recorded with that person's name.
 	Named bool `json:",omitempty"`

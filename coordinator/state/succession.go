@@ -13,13 +13,15 @@ import (
 // successor takes over the old node's record of privacy spending. The first result is true if the
 // audit log already records this succession.
 func (s *State) CheckSuccession(r *audit.Succeeded) (known bool, err error) {
-	err = r.Check(s.Cluster, s.Ledger,
-		func(node string) ([]byte, bool) { return s.Nodes[node].Key, s.Nodes[node].Revoked })
-	if err != nil {
+	if err := r.Check(s.Cluster, s.Ledger, s.keyOf); err != nil {
 		return false, fmt.Errorf("%w: node %.64s cannot be the successor of %.64s: %w",
 			ErrState, r.Node, r.From, err)
 	}
 	return slices.Contains(s.Ledger.Successions, r.Succession), nil
+}
+
+func (s *State) keyOf(node string) (key []byte, revoked bool) {
+	return s.Nodes[node].Key, s.Nodes[node].Revoked
 }
 
 // succeedNode transfers a node's record of privacy spending to the node that replaces it. If the
@@ -36,11 +38,12 @@ func (t *transition) succeedNode(c *choirv1.SucceedNode) error {
 	if known, err := t.CheckSuccession(r); known || err != nil {
 		return err
 	}
+	t.recordDate(c.TimeMs)
+	t.replaceKey(r.Succession, c.Replacement)
 	if old := t.Nodes[r.From]; r.Basis == audit.BasisFinal && !old.Revoked {
 		t.putRevoked(r.From, old)
 	}
 	t.Moves, t.Orders = t.Moves.After(r, t.Orders.Inherited(r.Succession))
-	t.recordDate(c.TimeMs)
 	t.record(r)
 	// A node that has withdrawn leaves no copy: it destroys its rows, or its successor enrols in the
 	// same directory.

@@ -81,7 +81,7 @@ func (t *transition) shareSets(j *Job, formed [][]string) {
 	if j.Table == "" || len(formed) == 0 || !j.Declared().NeedsSets() {
 		return
 	}
-	t.noteSets(j, formed)
+	t.noteSets(j, t.afterMoves(formed))
 	for _, name := range slices.Sorted(maps.Keys(t.Jobs)) {
 		if o := t.Jobs[name]; name != j.Name && o.Table == j.Table && o.Active() == nil {
 			// The error is ignored because the name comes from t.Jobs, so the job exists.
@@ -181,7 +181,7 @@ func (s *State) AwaitsSets(j *Job, nodes []string) bool {
 		if r == nil || r.Phase == PhaseCharged || o.Table != j.Table || !o.Declared().NeedsSets() {
 			continue
 		}
-		own, theirs := j.withoutSet(nodes), o.withoutSet(r.Cohort)
+		own, theirs := j.withoutSet(nodes), s.afterMoves([][]string{o.withoutSet(r.Cohort)})[0]
 		shared := func(node string) bool { _, ok := slices.BinarySearch(own, node); return ok }
 		if min(len(own), len(theirs)) >= secagg.MinGroup && slices.ContainsFunc(theirs, shared) {
 			return true

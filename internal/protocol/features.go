@@ -274,6 +274,8 @@ const (
 	// MoveReceipts keeps a moved node outstanding for its successor's erasure orders until it has
 	// signed the destruction of its rows.
 	MoveReceipts Feature = V6
+	// KeyReplacements gives a moved node's successor its place in fixed sets and in peers' pins.
+	KeyReplacements Feature = V6
 	// UnverifiedErasures lets an officer close an erasure order for a node that cannot confirm it.
 	UnverifiedErasures Feature = V6
 	// SkippedTables makes erasure confirmations name the tables that describe no customers.

@@ -92,6 +92,8 @@ type history struct {
 
 	orders Orders
 	moves  Moves
+
+	replaced []*KeyReplaced
 	// recalled holds the digests of the model files that were recalled. It is nil until the first
 	// recall order.
 	recalled map[[32]byte]bool

@@ -129,6 +129,7 @@ var kinds = [...]recordKind{
 
 	KindRowsMoved:     kindOf("rows moved", (*history).moveRows),
 	KindRowsDestroyed: kindOf("rows destroyed", (*history).destroyRows),
+	KindKeyReplaced:   kindOf("key replaced", (*history).replaceKey),
 }
 
 // recordKind describes how to decode and verify records of one kind.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/seal"
 )
 
@@ -71,11 +70,7 @@ func (r *RowsDestroyed) statement(v visitor) {
 	v.int(&r.TimeMS)
 }
 
-func (r *RowsDestroyed) message() []byte {
-	var w canon.Writer
-	r.statement(&writer{&w})
-	return w.Buf
-}
+func (r *RowsDestroyed) message() []byte { return encodeFields(r.statement) }
 
 // Sign signs the statement with the node's key.
 func (r *RowsDestroyed) Sign(key ed25519.PrivateKey) {

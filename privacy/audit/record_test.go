@@ -121,6 +121,8 @@ var examples = []example{
 	{&Withdrawn{"c", "n", 1, []byte{9}}, "01 30 0163 016e 02 0109"},
 	{&RowsMoved{"n", "o"}, "01 5a 016e 016f"},
 	{&RowsDestroyed{"c", "n", true, 1, []byte{9}}, "01 5b 0163 016e 01 02 0109"},
+	{&KeyReplaced{"c", "n", "o", []byte{1}, []byte{2}, []byte{3}, []byte{4}, []byte{5}, []byte{6}},
+		"01 5c 0163 016e 016f 0101 0102 0103 0104 0105 0106"},
 	{&DevicesExpired{[]string{"d"}}, "01 51 01 0164"},
 	{&SumAdded{"j", 1, 2, 3, true}, "01 55 016a 01 02 03 01"},
 	{&ReleaseDeleted{"m", 3}, "01 21 016d 03"},

@@ -225,6 +225,7 @@ func (h *history) open(r *RoundOpened) error {
 	if j.regroups {
 		j.fixed, j.regroups = map[string][]string{}, false
 	}
+	j.followMoves(h.replaced)
 	j.lastAttempt, j.unplanned = r.Attempt, false
 	j.last = &attemptHistory{RoundOpened: r, batches: map[[32]byte]bool{}, accepted: map[string]bool{},
 		refused: map[string]string{}, goal: int(r.Goal)}

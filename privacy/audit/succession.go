@@ -135,13 +135,15 @@ func (r *Succeeded) Check(
 	return nil
 }
 
+func (h *history) keyOf(node string) (key []byte, revoked bool) {
+	if h.nodes[node] == nil {
+		return nil, false
+	}
+	return h.nodes[node].Key, h.revoked[node]
+}
+
 func (h *history) succeed(r *Succeeded) error {
-	err := r.Check(h.genesis.Cluster, h.ledger, func(node string) ([]byte, bool) {
-		if h.nodes[node] == nil {
-			return nil, false
-		}
-		return h.nodes[node].Key, h.revoked[node]
-	})
+	err := r.Check(h.genesis.Cluster, h.ledger, h.keyOf)
 	if err == nil && slices.Contains(h.ledger.Successions, r.Succession) {
 		err = errors.New("this succession is already recorded")
 	}

@@ -27,6 +27,13 @@ func TestVerifierChecksSuccessions(t *testing.T) {
 		r.Sign(ed25519.NewKeyFromSeed(append(make([]byte, 31), signer)))
 		return r
 	}
+	replaced := func(signer byte) Record {
+		key := func(i byte) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(append(make([]byte, 31), i)) }
+		r := &KeyReplaced{Cluster: "shop", From: "m", Node: "n"}
+		r.Delegate(key(0), key(9))
+		r.Accept(key(signer), key(1))
+		return r
+	}
 	for _, c := range []struct {
 		want    string
 		records []Record
@@ -47,6 +54,10 @@ func TestVerifierChecksSuccessions(t *testing.T) {
 		{"has not signed the destruction", []Record{final(0, "n", "n"), destroyed(1)}},
 		{"no node has taken over", []Record{by(BasisUnspent, "n", "m"), destroyed(0)}},
 		{"twice", []Record{final(0, "n", "n"), destroyed(0), destroyed(0)}},
+		{"<nil>", []Record{replaced(9), final(0, "n", "n")}},
+		{"has not signed the key", []Record{replaced(8)}},
+		{"is revoked", []Record{replaced(9), replaced(9)}},
+		{"is revoked", []Record{&NodeRevoked{"m"}, replaced(9)}},
 		{"Basis field is unknown", []Record{by("hearsay", "n", "m")}},
 	} {
 		if _, err := replay(encoded(append(f.story(), c.records...))); !strings.Contains(fmt.Sprint(err), c.want) {

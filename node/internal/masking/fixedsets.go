@@ -134,7 +134,8 @@ func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 		err = checkShare(w.sumInSet(j), w.MaxShare)
 	}
 	if err == nil {
-		err = s.all.deps.Records.pinSet(s.key.Job, sumID{metricsSumID(w.Grouping), digestOf(keys)})
+		r := s.all.deps.Records
+		err = r.pinSet(s.key.Job, r.identify(w, metricsSumID(w.Grouping), keys))
 	}
 	if err != nil {
 		s.all.deps.Log.Warn("the node omits its evaluation from the masked sum of its fixed set of nodes",

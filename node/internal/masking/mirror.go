@@ -26,13 +26,19 @@ func (r *Records) saveMirrored(path string, body []byte) error {
 	return r.mirrored(path).Write(body)
 }
 
+// replaceable lists the files that the node can create again, and how.
+var replaceable = map[string]string{
+	weightsFile:      "the node recomputes its public weights",
+	replacementsFile: "the node fetches its peers' moves from the audit log again",
+}
+
 func (r *Records) loadMirrored(path string) ([]byte, error) {
 	r.mirrorMu.Lock()
 	defer r.mirrorMu.Unlock()
 	file := r.mirrored(path)
 	body, _, err := file.Read()
-	if errors.Is(err, sealedfile.ErrLost) && filepath.Base(path) == weightsFile {
-		sealedfile.RecordRepair(file.Dir, file.Name, "removed; the node recomputes its public weights")
+	if repair := replaceable[filepath.Base(path)]; repair != "" && errors.Is(err, sealedfile.ErrLost) {
+		sealedfile.RecordRepair(file.Dir, file.Name, "removed; "+repair)
 		return nil, file.Remove()
 	}
 	if errors.Is(err, sealedfile.ErrLost) {

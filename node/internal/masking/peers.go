@@ -53,8 +53,7 @@ func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) 
 			pins = append(pins, pin)
 		}
 	}
-	slices.SortFunc(pins, func(a, b [32]byte) int { return bytes.Compare(a[:], b[:]) })
-	switch pins = slices.Compact(pins); {
+	switch pins = distinctPins(pins); {
 	case len(pins) == 0:
 		return nil, fmt.Errorf("policy.peers: %s lists no other node; %s", path, peersHint)
 	case len(pins) > maxPeers:
@@ -62,6 +61,12 @@ func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) 
 			maxPeers)
 	}
 	return pins, nil
+}
+
+// distinctPins sorts the pins and removes duplicates, in place.
+func distinctPins(pins [][32]byte) [][32]byte {
+	slices.SortFunc(pins, func(a, b [32]byte) int { return bytes.Compare(a[:], b[:]) })
+	return slices.Compact(pins)
 }
 
 func parseFingerprint(word string) (pin [32]byte, ok bool) {

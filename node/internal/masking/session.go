@@ -48,6 +48,8 @@ type Work struct {
 	// Mask masks the update and saves the payload. It is called at most once. `set` is the fixed
 	// set of nodes whose evaluations are summed with this node's, or 0 if there is none.
 	Mask func(n *secagg.Node, sharers, set secagg.Set) error
+
+	moves Replacements // see Sessions.FollowMoves
 }
 
 // Rows tracks whether the rows from which an update was computed still exist.
@@ -147,6 +149,9 @@ func (s *session) mask(ctx context.Context, w *Work) (*secagg.Node, error) {
 	if err != nil {
 		return j.node, err
 	}
+	if err := w.moves.checkGroup(j.node.Group().Members, j.sharers); err != nil {
+		return j.node, err
+	}
 	share, err := w.share(j)
 	if err != nil {
 		return j.node, err
@@ -222,8 +227,8 @@ func (s *session) prepare(node *secagg.Node, w *Work, survivors []byte) error {
 	if err != nil {
 		return &Refusal{fmt.Errorf("the node rejects the set of survivors: %w", err)}
 	}
-	s.reply = &unmaskReply{key: s.key, sum: sumOf(w, p.Survivors()), model: w.Task.Model,
-		to: w.Recipients, prepared: p}
+	s.reply = &unmaskReply{key: s.key, sum: s.all.deps.Records.sumOf(w, p.Survivors()),
+		model: w.Task.Model, to: w.Recipients, prepared: p}
 	return s.all.deps.Records.saveReply(s.reply)
 }
 

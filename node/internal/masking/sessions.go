@@ -46,6 +46,9 @@ type Deps struct {
 	// Committed verifies a proof that a record is in the audit log, and returns the record. It
 	// fails unless a majority of the coordinators have signed a log that contains the record.
 	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
+	// Replacements asks one coordinator after another for proofs, until `take` accepts them.
+	Replacements func(ctx context.Context, req *choirv1.ReplacementsRequest,
+		take func(proofs [][]byte) error) error
 	// Step is called at the start of each protocol step, before the session does any work for that
 	// step. If it returns an error, the session ends.
 	Step func(*choirv1.RoundKey, choirv1.Step) error
@@ -62,7 +65,7 @@ type Deps struct {
 }
 
 // Sessions manages the masked rounds in which a node participates. It is safe for concurrent use,
-// but only one goroutine at a time may call Claim, Admit and Begin.
+// but only one goroutine at a time may call Claim, Admit, FollowMoves and Begin.
 type Sessions struct {
 	deps Deps
 	// spawn runs a session in a new goroutine. The Start method sets this field.
@@ -73,6 +76,10 @@ type Sessions struct {
 	// claimed is the key exchange that was performed in advance for the current task, or nil.
 	// Sessions.Claim sets this field, and Sessions.Begin passes it to the new session.
 	claimed *nextSetup
+	// moves holds the known key replacements. movesAt is the value of Task.LastReplacement for which
+	// they were fetched, or nil.
+	moves   Replacements
+	movesAt *uint64
 	// uploads wakes AwaitUpload when a task is added to the upload queue.
 	uploads chan struct{}
 

@@ -39,13 +39,13 @@ type unmaskReply struct {
 // In a recurring job without fixed sets, `content` includes the round number. Without that number,
 // two runs that evaluate the same model would share a `content`. The node would then refuse the
 // second sum if even one node were absent, which could end the job.
-func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
+func (r *Records) sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	t, d := work.Task, work.Declared
 	switch {
 	case d.UsesRowsOnce(t.Kind):
 		return unusedRowsSum()
 	case d.FixedGroups || work.Grouping > 0 && d.WholeGroups(t.Kind, t.Key.Round):
-		return sumID{metricsSumID(work.Grouping), digestOf(survivors)}
+		return r.identify(work, metricsSumID(work.Grouping), survivors)
 	case !d.Repeats(t.Kind, t.Key.Round):
 		return sumID{}
 	}
@@ -57,7 +57,7 @@ func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	for _, id := range append([][]byte{t.Model, t.Statistics}, t.Candidates...) {
 		w.Bytes(id)
 	}
-	return sumID{sha256.Sum256(w.Buf), digestOf(survivors)}
+	return r.identify(work, sha256.Sum256(w.Buf), survivors)
 }
 
 // encode serialises the reply. The result is secret.

@@ -30,6 +30,7 @@ func movedFiles(dataKey *seal.Box) map[string]*seal.Box {
 	return map[string]*seal.Box{
 		orders.File: own, "erasures": own, "roster": own, "roots": own, "officers": own,
 		masking.Dir + "/*.used": masks, masking.Dir + "/weights": masks,
+		masking.Dir + "/replacements": masks,
 		// A backup has the tombstones too, but a node without tables has no backup.
 		store.ErasedFileName: dataKey.Sub("store").Sub("forgetting"),
 		witness.File:         nil,

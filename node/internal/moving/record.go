@@ -38,8 +38,13 @@ type Record struct {
 	// requires it before it destroys its rows. A revocation is no such evidence, because an
 	// operator can revoke the old node at any time.
 	Code string `json:"code"`
-	// Regroup lists the masked jobs whose fixed sets lose the old node.
+	// Regroup lists the masked jobs that need a regrouping unless KeptPlace becomes true.
 	Regroup []string `json:"regroup,omitempty"`
+	// Replacement is the successor's encoded audit.KeyReplaced. It is kept, because restored
+	// coordinators may have to record the move again.
+	Replacement []byte `json:"replacement,omitempty"`
+	// KeptPlace is true once the successor has the old node's place in fixed sets and pins.
+	KeptPlace bool `json:"kept_place,omitempty"`
 	// TrustLog is true if the final ledger names an earlier successor, which was lost. The owner has
 	// then agreed to take the spent privacy budget from the audit log.
 	TrustLog bool `json:"trust_log,omitempty"`

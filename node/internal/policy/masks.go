@@ -161,18 +161,21 @@ type MaskPolicy struct {
 }
 
 // MaskPolicy returns the policy's secure aggregation requirements, for display in the node's
-// status. It returns nil if the policy allows unmasked updates.
-func (p Rules) MaskPolicy(key ed25519.PublicKey) *MaskPolicy {
+// status, and the moves that affect its pins. It returns nil if the policy allows unmasked updates.
+func (p Rules) MaskPolicy(
+	key ed25519.PublicKey, moves masking.Replacements,
+) (*MaskPolicy, masking.Replacements) {
 	if !p.Masks().On {
-		return nil
+		return nil, nil
 	}
 	d, err := p.Demand(fedavg.Privacy{}, key)
+	d.Peers, moves = moves.Pins(d.Peers, key)
 	m := &MaskPolicy{HideAmong: d.HideAmong, Colluders: d.Colluders, Peers: len(d.Peers),
 		MaxShare: p.MaxShare}
 	if err = cmp.Or(err, checkPeerCount(d)); err != nil {
 		m.Trouble = err.Error()
 	}
-	return m
+	return m, moves
 }
 
 // CheckPeers returns an error if the peers file is unusable, and logs a warning if it lists too few

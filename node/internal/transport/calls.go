@@ -117,6 +117,22 @@ func (c *Client) ClaimSuccession(
 	return reply, refusal
 }
 
+// ListReplacements asks one coordinator after another for proofs of key replacements, until `take`
+// accepts them.
+func (c *Client) ListReplacements(
+	ctx context.Context, req *choirv1.ReplacementsRequest, take func(proofs [][]byte) error,
+) error {
+	return c.tryEach(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, forever, func(ctx context.Context, _ *watchdog) error {
+			reply, err := choirv1.NewSuccessionsClient(l.conn).ListReplacements(ctx, req)
+			if err != nil {
+				return err
+			}
+			return take(reply.Proofs)
+		})
+	})
+}
+
 // GetLearnt asks which models were trained on this node's updates. It tries each coordinator only
 // once, because a user is waiting for the result.
 func (c *Client) GetLearnt(ctx context.Context) (all *choirv1.LearntReply, err error) {

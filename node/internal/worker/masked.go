@@ -75,6 +75,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	if err := w.Sessions.Admit(t.Key, work.Declared.UsesRowsOnce(t.Kind)); err != nil {
 		return err
 	}
+	if err := w.Sessions.FollowMoves(ctx, &work); err != nil {
+		return err
+	}
 	if work.Grouping, err = w.Sessions.Grouping(ctx, t.Task); err != nil {
 		return err
 	}

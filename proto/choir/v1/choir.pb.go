@@ -17,11 +17,12 @@
 package choirv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -947,17 +948,106 @@ func (x *FinishMove) GetTimeMs() int64 {
 	return 0
 }
 
+type ReplacementsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Known         []uint64               `protobuf:"fixed64,1,rep,packed,name=known,proto3" json:"known,omitempty"` // the first 8 bytes of each known old key, big-endian
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplacementsRequest) Reset() {
+	*x = ReplacementsRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplacementsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplacementsRequest) ProtoMessage() {}
+
+func (x *ReplacementsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplacementsRequest.ProtoReflect.Descriptor instead.
+func (*ReplacementsRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ReplacementsRequest) GetKnown() []uint64 {
+	if x != nil {
+		return x.Known
+	}
+	return nil
+}
+
+type ReplacementsReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Proofs        [][]byte               `protobuf:"bytes,1,rep,name=proofs,proto3" json:"proofs,omitempty"` // inclusion proofs of audit.KeyReplaced records, oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplacementsReply) Reset() {
+	*x = ReplacementsReply{}
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplacementsReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplacementsReply) ProtoMessage() {}
+
+func (x *ReplacementsReply) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplacementsReply.ProtoReflect.Descriptor instead.
+func (*ReplacementsReply) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ReplacementsReply) GetProofs() [][]byte {
+	if x != nil {
+		return x.Proofs
+	}
+	return nil
+}
+
 type SucceedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"` // audit.Succeeded
-	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`       // public key of the old node; empty if the backup does not record it
+	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`           // audit.Succeeded
+	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`                 // public key of the old node; empty if the backup does not record it
+	Replacement   []byte                 `protobuf:"bytes,3,opt,name=replacement,proto3" json:"replacement,omitempty"` // audit.KeyReplaced; set only if the node has moved
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SucceedRequest) Reset() {
 	*x = SucceedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -969,7 +1059,7 @@ func (x *SucceedRequest) String() string {
 func (*SucceedRequest) ProtoMessage() {}
 
 func (x *SucceedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[15]
+	mi := &file_choir_v1_choir_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -982,7 +1072,7 @@ func (x *SucceedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedRequest.ProtoReflect.Descriptor instead.
 func (*SucceedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{15}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SucceedRequest) GetRecord() []byte {
@@ -999,20 +1089,28 @@ func (x *SucceedRequest) GetKey() []byte {
 	return nil
 }
 
+func (x *SucceedRequest) GetReplacement() []byte {
+	if x != nil {
+		return x.Replacement
+	}
+	return nil
+}
+
 type SucceedReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The budget that these rows have spent according to the log (dp.Account as JSON).
 	Spent []byte `protobuf:"bytes,1,opt,name=spent,proto3" json:"spent,omitempty"`
 	// Jobs without a privacy window whose one-time entry cost these rows have already spent.
 	Entered       []string `protobuf:"bytes,2,rep,name=entered,proto3" json:"entered,omitempty"`
-	Jobs          []byte   `protobuf:"bytes,3,opt,name=jobs,proto3" json:"jobs,omitempty"` // spending per job (protect.Spent as JSON); older coordinators leave it empty
+	Jobs          []byte   `protobuf:"bytes,3,opt,name=jobs,proto3" json:"jobs,omitempty"`          // spending per job (protect.Spent as JSON); older coordinators leave it empty
+	Replaced      bool     `protobuf:"varint,4,opt,name=replaced,proto3" json:"replaced,omitempty"` // true if the caller has the old node's place in fixed sets and pins
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SucceedReply) Reset() {
 	*x = SucceedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1122,7 @@ func (x *SucceedReply) String() string {
 func (*SucceedReply) ProtoMessage() {}
 
 func (x *SucceedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[16]
+	mi := &file_choir_v1_choir_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1135,7 @@ func (x *SucceedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedReply.ProtoReflect.Descriptor instead.
 func (*SucceedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{16}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SucceedReply) GetSpent() []byte {
@@ -1061,17 +1159,25 @@ func (x *SucceedReply) GetJobs() []byte {
 	return nil
 }
 
+func (x *SucceedReply) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
+}
+
 type SucceedNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"` // audit.Succeeded
 	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Replacement   []byte                 `protobuf:"bytes,3,opt,name=replacement,proto3" json:"replacement,omitempty"` // see SucceedRequest.replacement
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SucceedNode) Reset() {
 	*x = SucceedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1189,7 @@ func (x *SucceedNode) String() string {
 func (*SucceedNode) ProtoMessage() {}
 
 func (x *SucceedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[17]
+	mi := &file_choir_v1_choir_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1202,7 @@ func (x *SucceedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SucceedNode.ProtoReflect.Descriptor instead.
 func (*SucceedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{17}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SucceedNode) GetRecord() []byte {
@@ -1113,6 +1219,13 @@ func (x *SucceedNode) GetTimeMs() int64 {
 	return 0
 }
 
+func (x *SucceedNode) GetReplacement() []byte {
+	if x != nil {
+		return x.Replacement
+	}
+	return nil
+}
+
 type EnrolRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TokenId       string                 `protobuf:"bytes,1,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"`
@@ -1126,7 +1239,7 @@ type EnrolRequest struct {
 
 func (x *EnrolRequest) Reset() {
 	*x = EnrolRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1138,7 +1251,7 @@ func (x *EnrolRequest) String() string {
 func (*EnrolRequest) ProtoMessage() {}
 
 func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[18]
+	mi := &file_choir_v1_choir_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1151,7 +1264,7 @@ func (x *EnrolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolRequest.ProtoReflect.Descriptor instead.
 func (*EnrolRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{18}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *EnrolRequest) GetTokenId() string {
@@ -1199,7 +1312,7 @@ type EnrolReply struct {
 
 func (x *EnrolReply) Reset() {
 	*x = EnrolReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1211,7 +1324,7 @@ func (x *EnrolReply) String() string {
 func (*EnrolReply) ProtoMessage() {}
 
 func (x *EnrolReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[19]
+	mi := &file_choir_v1_choir_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1224,7 +1337,7 @@ func (x *EnrolReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrolReply.ProtoReflect.Descriptor instead.
 func (*EnrolReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{19}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *EnrolReply) GetChain() [][]byte {
@@ -1254,7 +1367,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1266,7 +1379,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[20]
+	mi := &file_choir_v1_choir_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1279,7 +1392,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{20}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RenewRequest) GetName() string {
@@ -1320,7 +1433,7 @@ type MembershipRequest struct {
 
 func (x *MembershipRequest) Reset() {
 	*x = MembershipRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1445,7 @@ func (x *MembershipRequest) String() string {
 func (*MembershipRequest) ProtoMessage() {}
 
 func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[21]
+	mi := &file_choir_v1_choir_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1458,7 @@ func (x *MembershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipRequest.ProtoReflect.Descriptor instead.
 func (*MembershipRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{21}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MembershipRequest) GetChain() [][]byte {
@@ -1377,7 +1490,7 @@ type MembershipReply struct {
 
 func (x *MembershipReply) Reset() {
 	*x = MembershipReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1502,7 @@ func (x *MembershipReply) String() string {
 func (*MembershipReply) ProtoMessage() {}
 
 func (x *MembershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[22]
+	mi := &file_choir_v1_choir_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1515,7 @@ func (x *MembershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembershipReply.ProtoReflect.Descriptor instead.
 func (*MembershipReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{22}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MembershipReply) GetEnded() bool {
@@ -1436,7 +1549,7 @@ type CatchUpRequest struct {
 
 func (x *CatchUpRequest) Reset() {
 	*x = CatchUpRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1561,7 @@ func (x *CatchUpRequest) String() string {
 func (*CatchUpRequest) ProtoMessage() {}
 
 func (x *CatchUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[23]
+	mi := &file_choir_v1_choir_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1574,7 @@ func (x *CatchUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUpRequest.ProtoReflect.Descriptor instead.
 func (*CatchUpRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{23}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CatchUpRequest) GetRoster() uint64 {
@@ -1491,7 +1604,7 @@ type CatchUpReply struct {
 
 func (x *CatchUpReply) Reset() {
 	*x = CatchUpReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1503,7 +1616,7 @@ func (x *CatchUpReply) String() string {
 func (*CatchUpReply) ProtoMessage() {}
 
 func (x *CatchUpReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[24]
+	mi := &file_choir_v1_choir_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1516,7 +1629,7 @@ func (x *CatchUpReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUpReply.ProtoReflect.Descriptor instead.
 func (*CatchUpReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{24}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CatchUpReply) GetChain() []*RosterLink {
@@ -1557,7 +1670,7 @@ type RosterLink struct {
 
 func (x *RosterLink) Reset() {
 	*x = RosterLink{}
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1682,7 @@ func (x *RosterLink) String() string {
 func (*RosterLink) ProtoMessage() {}
 
 func (x *RosterLink) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[25]
+	mi := &file_choir_v1_choir_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1695,7 @@ func (x *RosterLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterLink.ProtoReflect.Descriptor instead.
 func (*RosterLink) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{25}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RosterLink) GetRoster() []byte {
@@ -1616,7 +1729,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1628,7 +1741,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[26]
+	mi := &file_choir_v1_choir_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1641,7 +1754,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{26}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JoinRequest) GetTokenId() string {
@@ -1714,7 +1827,7 @@ type JoinReply struct {
 
 func (x *JoinReply) Reset() {
 	*x = JoinReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1839,7 @@ func (x *JoinReply) String() string {
 func (*JoinReply) ProtoMessage() {}
 
 func (x *JoinReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[27]
+	mi := &file_choir_v1_choir_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1852,7 @@ func (x *JoinReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinReply.ProtoReflect.Descriptor instead.
 func (*JoinReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{27}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JoinReply) GetApproved() bool {
@@ -1796,7 +1909,7 @@ type Signature struct {
 
 func (x *Signature) Reset() {
 	*x = Signature{}
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1921,7 @@ func (x *Signature) String() string {
 func (*Signature) ProtoMessage() {}
 
 func (x *Signature) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[28]
+	mi := &file_choir_v1_choir_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +1934,7 @@ func (x *Signature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signature.ProtoReflect.Descriptor instead.
 func (*Signature) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{28}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Signature) GetSigner() string {
@@ -1853,7 +1966,7 @@ type EpochKey struct {
 
 func (x *EpochKey) Reset() {
 	*x = EpochKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +1978,7 @@ func (x *EpochKey) String() string {
 func (*EpochKey) ProtoMessage() {}
 
 func (x *EpochKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[29]
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +1991,7 @@ func (x *EpochKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochKey.ProtoReflect.Descriptor instead.
 func (*EpochKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{29}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EpochKey) GetCoordinator() string {
@@ -1928,7 +2041,7 @@ type RoundKey struct {
 
 func (x *RoundKey) Reset() {
 	*x = RoundKey{}
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1940,7 +2053,7 @@ func (x *RoundKey) String() string {
 func (*RoundKey) ProtoMessage() {}
 
 func (x *RoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[30]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1953,7 +2066,7 @@ func (x *RoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundKey.ProtoReflect.Descriptor instead.
 func (*RoundKey) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{30}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RoundKey) GetJob() string {
@@ -2026,7 +2139,7 @@ type PollRequest struct {
 
 func (x *PollRequest) Reset() {
 	*x = PollRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2038,7 +2151,7 @@ func (x *PollRequest) String() string {
 func (*PollRequest) ProtoMessage() {}
 
 func (x *PollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2051,7 +2164,7 @@ func (x *PollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollRequest.ProtoReflect.Descriptor instead.
 func (*PollRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PollRequest) GetDone() *RoundKey {
@@ -2221,7 +2334,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2346,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2359,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Progress) GetKey() *RoundKey {
@@ -2303,7 +2416,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2315,7 +2428,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2328,7 +2441,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NodeReport) GetVersion() string {
@@ -2417,7 +2530,7 @@ type ModelReport struct {
 
 func (x *ModelReport) Reset() {
 	*x = ModelReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2429,7 +2542,7 @@ func (x *ModelReport) String() string {
 func (*ModelReport) ProtoMessage() {}
 
 func (x *ModelReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2442,7 +2555,7 @@ func (x *ModelReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReport.ProtoReflect.Descriptor instead.
 func (*ModelReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ModelReport) GetModel() string {
@@ -2517,7 +2630,7 @@ type Serving struct {
 
 func (x *Serving) Reset() {
 	*x = Serving{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +2642,7 @@ func (x *Serving) String() string {
 func (*Serving) ProtoMessage() {}
 
 func (x *Serving) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +2655,7 @@ func (x *Serving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Serving.ProtoReflect.Descriptor instead.
 func (*Serving) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Serving) GetModel() string {
@@ -2625,7 +2738,7 @@ type Reason struct {
 
 func (x *Reason) Reset() {
 	*x = Reason{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2637,7 +2750,7 @@ func (x *Reason) String() string {
 func (*Reason) ProtoMessage() {}
 
 func (x *Reason) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2650,7 +2763,7 @@ func (x *Reason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reason.ProtoReflect.Descriptor instead.
 func (*Reason) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Reason) GetCode() string {
@@ -2693,7 +2806,7 @@ type Unfit struct {
 
 func (x *Unfit) Reset() {
 	*x = Unfit{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2705,7 +2818,7 @@ func (x *Unfit) String() string {
 func (*Unfit) ProtoMessage() {}
 
 func (x *Unfit) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2718,7 +2831,7 @@ func (x *Unfit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfit.ProtoReflect.Descriptor instead.
 func (*Unfit) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Unfit) GetJob() string {
@@ -2782,7 +2895,7 @@ type Decline struct {
 
 func (x *Decline) Reset() {
 	*x = Decline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2794,7 +2907,7 @@ func (x *Decline) String() string {
 func (*Decline) ProtoMessage() {}
 
 func (x *Decline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2807,7 +2920,7 @@ func (x *Decline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decline.ProtoReflect.Descriptor instead.
 func (*Decline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Decline) GetKey() *RoundKey {
@@ -2866,7 +2979,7 @@ type TrainerFailure struct {
 
 func (x *TrainerFailure) Reset() {
 	*x = TrainerFailure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +2991,7 @@ func (x *TrainerFailure) String() string {
 func (*TrainerFailure) ProtoMessage() {}
 
 func (x *TrainerFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +3004,7 @@ func (x *TrainerFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrainerFailure.ProtoReflect.Descriptor instead.
 func (*TrainerFailure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TrainerFailure) GetNode() string {
@@ -2971,7 +3084,7 @@ type PollReply struct {
 
 func (x *PollReply) Reset() {
 	*x = PollReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2983,7 +3096,7 @@ func (x *PollReply) String() string {
 func (*PollReply) ProtoMessage() {}
 
 func (x *PollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2996,7 +3109,7 @@ func (x *PollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollReply.ProtoReflect.Descriptor instead.
 func (*PollReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PollReply) GetTask() *Task {
@@ -3179,7 +3292,7 @@ type Enclosure struct {
 
 func (x *Enclosure) Reset() {
 	*x = Enclosure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3191,7 +3304,7 @@ func (x *Enclosure) String() string {
 func (*Enclosure) ProtoMessage() {}
 
 func (x *Enclosure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3204,7 +3317,7 @@ func (x *Enclosure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enclosure.ProtoReflect.Descriptor instead.
 func (*Enclosure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Enclosure) GetBase() []byte {
@@ -3232,7 +3345,7 @@ type ProveHeadRequest struct {
 
 func (x *ProveHeadRequest) Reset() {
 	*x = ProveHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3244,7 +3357,7 @@ func (x *ProveHeadRequest) String() string {
 func (*ProveHeadRequest) ProtoMessage() {}
 
 func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3257,7 +3370,7 @@ func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadRequest.ProtoReflect.Descriptor instead.
 func (*ProveHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ProveHeadRequest) GetSizes() []uint64 {
@@ -3295,7 +3408,7 @@ type ProveHeadReply struct {
 
 func (x *ProveHeadReply) Reset() {
 	*x = ProveHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3307,7 +3420,7 @@ func (x *ProveHeadReply) String() string {
 func (*ProveHeadReply) ProtoMessage() {}
 
 func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3320,7 +3433,7 @@ func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadReply.ProtoReflect.Descriptor instead.
 func (*ProveHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ProveHeadReply) GetHead() []byte {
@@ -3364,7 +3477,7 @@ type LogPrefix struct {
 
 func (x *LogPrefix) Reset() {
 	*x = LogPrefix{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3376,7 +3489,7 @@ func (x *LogPrefix) String() string {
 func (*LogPrefix) ProtoMessage() {}
 
 func (x *LogPrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3389,7 +3502,7 @@ func (x *LogPrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPrefix.ProtoReflect.Descriptor instead.
 func (*LogPrefix) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *LogPrefix) GetSize() uint64 {
@@ -3425,7 +3538,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3437,7 +3550,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3450,7 +3563,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -3477,7 +3590,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3489,7 +3602,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3502,7 +3615,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -3529,7 +3642,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3541,7 +3654,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3554,7 +3667,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -3609,10 +3722,13 @@ type Task struct {
 	// In masked jobs, identifies the current assignment of nodes to fixed sets; 0 means that the job
 	// has no fixed sets. A value above 1 is the index of the audit record of a regrouping, and the
 	// regrouping field holds the inclusion proof of that record.
-	Grouping    uint64     `protobuf:"varint,40,opt,name=grouping,proto3" json:"grouping,omitempty"`
-	Regrouping  []byte     `protobuf:"bytes,41,opt,name=regrouping,proto3" json:"regrouping,omitempty"`
-	TrainWindow *RowWindow `protobuf:"bytes,80,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the training rows to read; all rows if absent
-	JudgeWindow *RowWindow `protobuf:"bytes,81,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows to read; all rows if absent
+	Grouping   uint64 `protobuf:"varint,40,opt,name=grouping,proto3" json:"grouping,omitempty"`
+	Regrouping []byte `protobuf:"bytes,41,opt,name=regrouping,proto3" json:"regrouping,omitempty"`
+	// In masked jobs, changes whenever a moved node's key is replaced; 0 if none has been. See
+	// Successions.ListReplacements.
+	LastReplacement uint64     `protobuf:"varint,42,opt,name=last_replacement,json=lastReplacement,proto3" json:"last_replacement,omitempty"`
+	TrainWindow     *RowWindow `protobuf:"bytes,80,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the training rows to read; all rows if absent
+	JudgeWindow     *RowWindow `protobuf:"bytes,81,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows to read; all rows if absent
 	// In recurring jobs, the round number from which the current run's training rounds are counted; 0
 	// means from the job's first round.
 	Began uint64 `protobuf:"varint,82,opt,name=began,proto3" json:"began,omitempty"`
@@ -3634,7 +3750,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3762,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3775,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -3809,6 +3925,13 @@ func (x *Task) GetRegrouping() []byte {
 	return nil
 }
 
+func (x *Task) GetLastReplacement() uint64 {
+	if x != nil {
+		return x.LastReplacement
+	}
+	return 0
+}
+
 func (x *Task) GetTrainWindow() *RowWindow {
 	if x != nil {
 		return x.TrainWindow
@@ -3882,7 +4005,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3894,7 +4017,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3907,7 +4030,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExchangeRequest) GetKey() *RoundKey {
@@ -3970,7 +4093,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3982,7 +4105,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3995,7 +4118,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ExchangeReply) GetStep() Step {
@@ -4050,7 +4173,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4062,7 +4185,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4075,7 +4198,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RelayRequest) GetNode() string {
@@ -4100,7 +4223,7 @@ type RelayReply struct {
 
 func (x *RelayReply) Reset() {
 	*x = RelayReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4112,7 +4235,7 @@ func (x *RelayReply) String() string {
 func (*RelayReply) ProtoMessage() {}
 
 func (x *RelayReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4125,7 +4248,7 @@ func (x *RelayReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
 func (*RelayReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 // JobSpec describes what to train and how. A field must not be zero unless its comment gives zero a
@@ -4250,7 +4373,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4262,7 +4385,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4275,7 +4398,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *JobSpec) GetName() string {
@@ -4724,7 +4847,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4736,7 +4859,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4749,7 +4872,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -4784,7 +4907,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4796,7 +4919,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4809,7 +4932,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -4839,7 +4962,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4851,7 +4974,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4864,7 +4987,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -4927,7 +5050,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4939,7 +5062,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4952,7 +5075,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -5012,7 +5135,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5024,7 +5147,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5037,7 +5160,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -5121,7 +5244,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5133,7 +5256,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5146,7 +5269,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -5178,7 +5301,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5190,7 +5313,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5203,7 +5326,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -5274,7 +5397,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5286,7 +5409,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5299,7 +5422,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -5335,7 +5458,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5347,7 +5470,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5360,7 +5483,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -5400,7 +5523,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5412,7 +5535,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5425,7 +5548,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -5469,7 +5592,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5481,7 +5604,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5494,7 +5617,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -5533,7 +5656,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5545,7 +5668,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5558,7 +5681,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 type ReleaseRequest struct {
@@ -5576,7 +5699,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5588,7 +5711,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5601,7 +5724,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -5679,7 +5802,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5691,7 +5814,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5704,7 +5827,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Release) GetHead() *ProveHeadReply {
@@ -5878,7 +6001,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5890,7 +6013,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5903,7 +6026,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -5960,7 +6083,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5972,7 +6095,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5985,7 +6108,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -6054,7 +6177,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +6189,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +6202,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Variant) GetName() string {
@@ -6167,7 +6290,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6179,7 +6302,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6192,7 +6315,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -6309,7 +6432,7 @@ type BaselineMetrics struct {
 
 func (x *BaselineMetrics) Reset() {
 	*x = BaselineMetrics{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6321,7 +6444,7 @@ func (x *BaselineMetrics) String() string {
 func (*BaselineMetrics) ProtoMessage() {}
 
 func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6334,7 +6457,7 @@ func (x *BaselineMetrics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BaselineMetrics.ProtoReflect.Descriptor instead.
 func (*BaselineMetrics) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *BaselineMetrics) GetMetric() int64 {
@@ -6391,7 +6514,7 @@ type Scorecard struct {
 
 func (x *Scorecard) Reset() {
 	*x = Scorecard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6403,7 +6526,7 @@ func (x *Scorecard) String() string {
 func (*Scorecard) ProtoMessage() {}
 
 func (x *Scorecard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6416,7 +6539,7 @@ func (x *Scorecard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scorecard.ProtoReflect.Descriptor instead.
 func (*Scorecard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Scorecard) GetMetric() string {
@@ -6498,7 +6621,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6510,7 +6633,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6523,7 +6646,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Standing) GetMetric() *Figure {
@@ -6621,7 +6744,7 @@ type Backtest struct {
 
 func (x *Backtest) Reset() {
 	*x = Backtest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6633,7 +6756,7 @@ func (x *Backtest) String() string {
 func (*Backtest) ProtoMessage() {}
 
 func (x *Backtest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6646,7 +6769,7 @@ func (x *Backtest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backtest.ProtoReflect.Descriptor instead.
 func (*Backtest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Backtest) GetMetric() string {
@@ -6719,7 +6842,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6731,7 +6854,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6744,7 +6867,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Figure) GetKey() string {
@@ -6789,7 +6912,7 @@ type Measurement struct {
 
 func (x *Measurement) Reset() {
 	*x = Measurement{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6801,7 +6924,7 @@ func (x *Measurement) String() string {
 func (*Measurement) ProtoMessage() {}
 
 func (x *Measurement) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6814,7 +6937,7 @@ func (x *Measurement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
 func (*Measurement) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Measurement) GetTimeMs() int64 {
@@ -6867,7 +6990,7 @@ type TrafficReading struct {
 
 func (x *TrafficReading) Reset() {
 	*x = TrafficReading{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6879,7 +7002,7 @@ func (x *TrafficReading) String() string {
 func (*TrafficReading) ProtoMessage() {}
 
 func (x *TrafficReading) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6892,7 +7015,7 @@ func (x *TrafficReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
 func (*TrafficReading) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *TrafficReading) GetCoordinator() string {
@@ -6942,7 +7065,7 @@ type StepTime struct {
 
 func (x *StepTime) Reset() {
 	*x = StepTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +7077,7 @@ func (x *StepTime) String() string {
 func (*StepTime) ProtoMessage() {}
 
 func (x *StepTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +7090,7 @@ func (x *StepTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
 func (*StepTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *StepTime) GetStep() Step {
@@ -6997,7 +7120,7 @@ type Straggler struct {
 
 func (x *Straggler) Reset() {
 	*x = Straggler{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7009,7 +7132,7 @@ func (x *Straggler) String() string {
 func (*Straggler) ProtoMessage() {}
 
 func (x *Straggler) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7022,7 +7145,7 @@ func (x *Straggler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
 func (*Straggler) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Straggler) GetNode() string {
@@ -7068,7 +7191,7 @@ type RoundTime struct {
 
 func (x *RoundTime) Reset() {
 	*x = RoundTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7080,7 +7203,7 @@ func (x *RoundTime) String() string {
 func (*RoundTime) ProtoMessage() {}
 
 func (x *RoundTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7093,7 +7216,7 @@ func (x *RoundTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
 func (*RoundTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RoundTime) GetOpenedMs() int64 {
@@ -7149,7 +7272,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7161,7 +7284,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7174,7 +7297,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Usage) GetStartedMs() int64 {
@@ -7239,7 +7362,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7251,7 +7374,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7264,7 +7387,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -7315,7 +7438,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7327,7 +7450,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7340,7 +7463,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -7376,7 +7499,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7388,7 +7511,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7401,7 +7524,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -7428,7 +7551,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7440,7 +7563,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7453,7 +7576,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -7487,7 +7610,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7499,7 +7622,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7512,7 +7635,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -7587,7 +7710,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7599,7 +7722,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7612,7 +7735,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -7630,7 +7753,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7642,7 +7765,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7655,7 +7778,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 type ListNodesRequest struct {
@@ -7668,7 +7791,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7680,7 +7803,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7693,7 +7816,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -7720,7 +7843,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7732,7 +7855,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7745,7 +7868,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -7797,7 +7920,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7809,7 +7932,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7822,7 +7945,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -7978,7 +8101,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7990,7 +8113,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8003,7 +8126,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -8046,7 +8169,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8058,7 +8181,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8071,7 +8194,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Uptake) GetModel() string {
@@ -8143,7 +8266,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8155,7 +8278,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8168,7 +8291,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -8210,7 +8333,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8222,7 +8345,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8235,7 +8358,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -8268,7 +8391,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8280,7 +8403,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8293,7 +8416,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -8311,7 +8434,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8323,7 +8446,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8336,7 +8459,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 type RevokePersonRequest struct {
@@ -8350,7 +8473,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8362,7 +8485,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8375,7 +8498,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -8400,7 +8523,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8412,7 +8535,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8425,7 +8548,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 type ListJoinsRequest struct {
@@ -8436,7 +8559,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8448,7 +8571,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8461,7 +8584,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 type ListJoinsReply struct {
@@ -8473,7 +8596,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8485,7 +8608,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8498,7 +8621,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -8521,7 +8644,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8533,7 +8656,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8546,7 +8669,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -8595,7 +8718,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8607,7 +8730,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8620,7 +8743,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -8652,7 +8775,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8664,7 +8787,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8677,7 +8800,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -8689,7 +8812,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8701,7 +8824,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8714,7 +8837,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -8732,7 +8855,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8744,7 +8867,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8757,7 +8880,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 type ListCertificatesRequest struct {
@@ -8768,7 +8891,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8780,7 +8903,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8793,7 +8916,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 type ListCertificatesReply struct {
@@ -8811,7 +8934,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8823,7 +8946,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8836,7 +8959,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -8879,7 +9002,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8891,7 +9014,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8904,7 +9027,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -8939,7 +9062,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8951,7 +9074,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8964,7 +9087,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -9001,7 +9124,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9013,7 +9136,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9026,7 +9149,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -9072,7 +9195,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9084,7 +9207,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9097,7 +9220,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 type RenewCoordinatorRequest struct {
@@ -9109,7 +9232,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9121,7 +9244,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9134,7 +9257,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -9152,7 +9275,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9164,7 +9287,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9177,7 +9300,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 type AdmitOfficerRequest struct {
@@ -9192,7 +9315,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9204,7 +9327,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9217,7 +9340,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -9256,7 +9379,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9268,7 +9391,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9281,7 +9404,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 type ListJobsRequest struct {
@@ -9294,7 +9417,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9306,7 +9429,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9319,7 +9442,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -9346,7 +9469,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9358,7 +9481,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9371,7 +9494,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -9401,7 +9524,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9413,7 +9536,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9426,7 +9549,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -9477,7 +9600,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9489,7 +9612,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9502,7 +9625,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -9535,7 +9658,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9547,7 +9670,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9560,7 +9683,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -9578,7 +9701,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9590,7 +9713,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9603,7 +9726,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 type DeleteReleaseRequest struct {
@@ -9616,7 +9739,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9628,7 +9751,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9641,7 +9764,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -9666,7 +9789,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9678,7 +9801,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9691,7 +9814,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 type PushRequest struct {
@@ -9709,7 +9832,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9721,7 +9844,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9734,7 +9857,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -9820,7 +9943,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9832,7 +9955,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9845,7 +9968,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -9873,7 +9996,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9885,7 +10008,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9898,7 +10021,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -9932,7 +10055,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9944,7 +10067,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9957,7 +10080,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -9984,7 +10107,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9996,7 +10119,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10009,7 +10132,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -10057,7 +10180,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10069,7 +10192,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10082,7 +10205,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -10168,7 +10291,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10180,7 +10303,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10193,7 +10316,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -10234,7 +10357,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10246,7 +10369,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10259,7 +10382,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -10314,7 +10437,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10326,7 +10449,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10339,7 +10462,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *JobChange) GetKey() string {
@@ -10370,7 +10493,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10382,7 +10505,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10395,7 +10518,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -10488,7 +10611,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10500,7 +10623,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10513,7 +10636,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *JobStatus) GetName() string {
@@ -10829,7 +10952,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10841,7 +10964,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10854,7 +10977,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -10915,7 +11038,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10927,7 +11050,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10940,7 +11063,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -11083,7 +11206,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11095,7 +11218,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11108,7 +11231,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -11164,7 +11287,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11176,7 +11299,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11189,7 +11312,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -11266,7 +11389,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11278,7 +11401,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11291,7 +11414,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -11345,7 +11468,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11357,7 +11480,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11370,7 +11493,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -11505,7 +11628,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11517,7 +11640,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11530,7 +11653,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -11611,7 +11734,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11623,7 +11746,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11636,7 +11759,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 type PolicyRequest struct {
@@ -11647,7 +11770,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11659,7 +11782,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11672,7 +11795,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 type Policy struct {
@@ -11696,7 +11819,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11708,7 +11831,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11721,7 +11844,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -11789,7 +11912,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11801,7 +11924,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11814,7 +11937,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -11832,7 +11955,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11844,7 +11967,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11857,7 +11980,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 type ProposeRequest struct {
@@ -11869,7 +11992,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11881,7 +12004,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11894,7 +12017,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -11916,7 +12039,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11928,7 +12051,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11941,7 +12064,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -11991,7 +12114,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12003,7 +12126,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12016,7 +12139,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -12100,7 +12223,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12112,7 +12235,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12125,7 +12248,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -12207,7 +12330,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12219,7 +12342,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12232,7 +12355,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -12386,7 +12509,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12398,7 +12521,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12411,7 +12534,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -12466,7 +12589,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12478,7 +12601,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12491,7 +12614,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *Sighting) GetNode() string {
@@ -12631,7 +12754,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12643,7 +12766,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12656,7 +12779,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -12690,7 +12813,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12702,7 +12825,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12715,7 +12838,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -12742,7 +12865,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12754,7 +12877,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12767,7 +12890,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -12792,7 +12915,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12804,7 +12927,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12817,7 +12940,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 type CommittedReply struct {
@@ -12829,7 +12952,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12841,7 +12964,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12854,7 +12977,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -12928,7 +13051,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12940,7 +13063,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12953,7 +13076,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -13680,7 +13803,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13692,7 +13815,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13705,7 +13828,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -13725,7 +13848,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13737,7 +13860,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13750,7 +13873,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -13782,7 +13905,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13794,7 +13917,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13807,7 +13930,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Act) GetName() string {
@@ -13855,7 +13978,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13867,7 +13990,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13880,7 +14003,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -13903,7 +14026,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13915,7 +14038,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13928,7 +14051,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -13977,7 +14100,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13989,7 +14112,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14002,7 +14125,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -14035,7 +14158,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14047,7 +14170,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14060,7 +14183,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -14084,7 +14207,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14096,7 +14219,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14109,7 +14232,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *CreateToken) GetId() string {
@@ -14167,7 +14290,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14179,7 +14302,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14192,7 +14315,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -14241,7 +14364,7 @@ type RenewDevice struct {
 
 func (x *RenewDevice) Reset() {
 	*x = RenewDevice{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14253,7 +14376,7 @@ func (x *RenewDevice) String() string {
 func (*RenewDevice) ProtoMessage() {}
 
 func (x *RenewDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14266,7 +14389,7 @@ func (x *RenewDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDevice.ProtoReflect.Descriptor instead.
 func (*RenewDevice) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *RenewDevice) GetName() string {
@@ -14293,7 +14416,7 @@ type ExpireDevices struct {
 
 func (x *ExpireDevices) Reset() {
 	*x = ExpireDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14305,7 +14428,7 @@ func (x *ExpireDevices) String() string {
 func (*ExpireDevices) ProtoMessage() {}
 
 func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14318,7 +14441,7 @@ func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireDevices.ProtoReflect.Descriptor instead.
 func (*ExpireDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ExpireDevices) GetTimeMs() int64 {
@@ -14350,7 +14473,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14362,7 +14485,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14375,7 +14498,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -14479,7 +14602,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14491,7 +14614,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14504,7 +14627,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *Reads) GetTable() string {
@@ -14562,7 +14685,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14574,7 +14697,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14587,7 +14710,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -14640,7 +14763,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14652,7 +14775,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14665,7 +14788,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -14800,7 +14923,7 @@ type AdmitDevices struct {
 
 func (x *AdmitDevices) Reset() {
 	*x = AdmitDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14812,7 +14935,7 @@ func (x *AdmitDevices) String() string {
 func (*AdmitDevices) ProtoMessage() {}
 
 func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14825,7 +14948,7 @@ func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitDevices.ProtoReflect.Descriptor instead.
 func (*AdmitDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *AdmitDevices) GetKey() *RoundKey {
@@ -14872,7 +14995,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14884,7 +15007,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14897,7 +15020,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -14954,7 +15077,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14966,7 +15089,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14979,7 +15102,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *Share) GetNode() string {
@@ -15010,7 +15133,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15022,7 +15145,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15035,7 +15158,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -15086,7 +15209,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15098,7 +15221,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15111,7 +15234,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -15156,7 +15279,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15168,7 +15291,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15181,7 +15304,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -15227,7 +15350,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15239,7 +15362,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15252,7 +15375,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -15315,7 +15438,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15327,7 +15450,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15340,7 +15463,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *Accepted) GetNode() string {
@@ -15377,7 +15500,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15389,7 +15512,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15402,7 +15525,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -15446,7 +15569,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15458,7 +15581,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15471,7 +15594,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -15543,7 +15666,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15555,7 +15678,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15568,7 +15691,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -15697,7 +15820,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15709,7 +15832,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15722,7 +15845,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -15778,7 +15901,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15790,7 +15913,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15803,7 +15926,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -15889,7 +16012,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15901,7 +16024,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15914,7 +16037,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -15993,7 +16116,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16005,7 +16128,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16018,7 +16141,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -16065,7 +16188,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16077,7 +16200,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16090,7 +16213,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -16109,7 +16232,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16121,7 +16244,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16134,7 +16257,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -16154,7 +16277,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16166,7 +16289,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16179,7 +16302,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -16205,7 +16328,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16217,7 +16340,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16230,7 +16353,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -16250,7 +16373,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16262,7 +16385,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16275,7 +16398,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -16295,7 +16418,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16307,7 +16430,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16320,7 +16443,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -16352,7 +16475,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16364,7 +16487,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16377,7 +16500,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -16441,7 +16564,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16453,7 +16576,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16466,7 +16589,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -16509,7 +16632,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16521,7 +16644,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16534,7 +16657,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -16563,7 +16686,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16575,7 +16698,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16588,7 +16711,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -16633,7 +16756,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16645,7 +16768,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16658,7 +16781,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -16745,7 +16868,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16757,7 +16880,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16770,7 +16893,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -16820,7 +16943,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16832,7 +16955,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16845,7 +16968,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -16883,7 +17006,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16895,7 +17018,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16908,7 +17031,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *EndJob) GetJob() string {
@@ -16974,7 +17097,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16986,7 +17109,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16999,7 +17122,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -17056,7 +17179,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17068,7 +17191,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17081,7 +17204,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -17116,7 +17239,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17128,7 +17251,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17141,7 +17264,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -17170,7 +17293,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17182,7 +17305,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17195,7 +17318,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -17233,7 +17356,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17245,7 +17368,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17258,7 +17381,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -17301,7 +17424,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17313,7 +17436,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17326,7 +17449,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -17356,7 +17479,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17368,7 +17491,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17381,7 +17504,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -17418,7 +17541,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17430,7 +17553,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17443,7 +17566,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *RollBack) GetModel() string {
@@ -17487,7 +17610,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17499,7 +17622,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17512,7 +17635,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -17554,7 +17677,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17566,7 +17689,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17579,7 +17702,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -17607,7 +17730,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17619,7 +17742,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17632,7 +17755,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -17656,7 +17779,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17668,7 +17791,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17681,7 +17804,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -17712,7 +17835,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17724,7 +17847,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17737,7 +17860,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -17772,7 +17895,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17784,7 +17907,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17797,7 +17920,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -17825,7 +17948,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17837,7 +17960,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17850,7 +17973,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -17875,7 +17998,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17887,7 +18010,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17900,7 +18023,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 type ListOrdersRequest struct {
@@ -17913,7 +18036,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17925,7 +18048,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17938,7 +18061,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -17966,7 +18089,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17978,7 +18101,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17991,7 +18114,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -18027,7 +18150,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18039,7 +18162,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18052,7 +18175,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *MovedNode) GetName() string {
@@ -18090,7 +18213,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18102,7 +18225,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18115,7 +18238,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -18165,7 +18288,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18177,7 +18300,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18190,7 +18313,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -18235,7 +18358,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18247,7 +18370,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18260,7 +18383,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -18304,7 +18427,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18316,7 +18439,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18329,7 +18452,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -18363,7 +18486,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18375,7 +18498,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18388,7 +18511,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -18415,7 +18538,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18427,7 +18550,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18440,7 +18563,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -18466,7 +18589,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18478,7 +18601,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18491,7 +18614,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -18513,7 +18636,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18525,7 +18648,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18538,7 +18661,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -18558,7 +18681,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18570,7 +18693,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18583,7 +18706,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -18609,7 +18732,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18621,7 +18744,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18634,7 +18757,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -18677,7 +18800,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18689,7 +18812,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18702,7 +18825,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -18736,7 +18859,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18748,7 +18871,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18761,7 +18884,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -18828,7 +18951,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18840,7 +18963,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18853,7 +18976,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -18932,7 +19055,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18944,7 +19067,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18957,7 +19080,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -19007,7 +19130,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19019,7 +19142,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19032,7 +19155,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -19069,7 +19192,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19081,7 +19204,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19094,7 +19217,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -19138,7 +19261,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19150,7 +19273,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19163,7 +19286,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -19204,7 +19327,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19216,7 +19339,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19229,7 +19352,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *OddNode) GetNode() string {
@@ -19266,7 +19389,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19278,7 +19401,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19291,7 +19414,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -19354,7 +19477,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19366,7 +19489,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19379,7 +19502,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -19408,7 +19531,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19420,7 +19543,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19433,7 +19556,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -19469,7 +19592,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19481,7 +19604,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19494,7 +19617,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -19536,7 +19659,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19548,7 +19671,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19561,7 +19684,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -19651,7 +19774,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19663,7 +19786,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19676,7 +19799,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -19801,7 +19924,7 @@ type LiveCard struct {
 
 func (x *LiveCard) Reset() {
 	*x = LiveCard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19813,7 +19936,7 @@ func (x *LiveCard) String() string {
 func (*LiveCard) ProtoMessage() {}
 
 func (x *LiveCard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19826,7 +19949,7 @@ func (x *LiveCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
 func (*LiveCard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *LiveCard) GetDay() uint32 {
@@ -19880,7 +20003,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19892,7 +20015,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19905,7 +20028,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -19951,7 +20074,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19963,7 +20086,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19976,7 +20099,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 type Overview struct {
@@ -19998,7 +20121,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20010,7 +20133,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20023,7 +20146,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *Overview) GetCluster() string {
@@ -20134,7 +20257,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20146,7 +20269,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20159,7 +20282,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -20328,7 +20451,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20340,7 +20463,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20353,7 +20476,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -20395,7 +20518,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20407,7 +20530,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20420,7 +20543,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -20461,7 +20584,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20473,7 +20596,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20486,7 +20609,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *Concern) GetKind() string {
@@ -20593,17 +20716,24 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"FinishMove\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
-	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\":\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"+\n" +
+	"\x13ReplacementsRequest\x12\x14\n" +
+	"\x05known\x18\x01 \x03(\x06R\x05known\"+\n" +
+	"\x11ReplacementsReply\x12\x16\n" +
+	"\x06proofs\x18\x01 \x03(\fR\x06proofs\"\\\n" +
 	"\x0eSucceedRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\fR\x03key\"R\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12 \n" +
+	"\vreplacement\x18\x03 \x01(\fR\vreplacement\"n\n" +
 	"\fSucceedReply\x12\x14\n" +
 	"\x05spent\x18\x01 \x01(\fR\x05spent\x12\x18\n" +
 	"\aentered\x18\x02 \x03(\tR\aentered\x12\x12\n" +
-	"\x04jobs\x18\x03 \x01(\fR\x04jobs\">\n" +
+	"\x04jobs\x18\x03 \x01(\fR\x04jobs\x12\x1a\n" +
+	"\breplaced\x18\x04 \x01(\bR\breplaced\"`\n" +
 	"\vSucceedNode\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
-	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\x95\x01\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12 \n" +
+	"\vreplacement\x18\x03 \x01(\fR\vreplacement\"\x95\x01\n" +
 	"\fEnrolRequest\x12\x19\n" +
 	"\btoken_id\x18\x01 \x01(\tR\atokenId\x12!\n" +
 	"\ftoken_secret\x18\x02 \x01(\fR\vtokenSecret\x12\x12\n" +
@@ -20810,7 +20940,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xbf\a\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xea\a\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -20841,7 +20971,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bgrouping\x18( \x01(\x04R\bgrouping\x12\x1e\n" +
 	"\n" +
 	"regrouping\x18) \x01(\fR\n" +
-	"regrouping\x126\n" +
+	"regrouping\x12)\n" +
+	"\x10last_replacement\x18* \x01(\x04R\x0flastReplacement\x126\n" +
 	"\ftrain_window\x18P \x01(\v2\x13.choir.v1.RowWindowR\vtrainWindow\x126\n" +
 	"\fjudge_window\x18Q \x01(\v2\x13.choir.v1.RowWindowR\vjudgeWindow\x12\x14\n" +
 	"\x05began\x18R \x01(\x04R\x05began\x12\x1a\n" +
@@ -22371,9 +22502,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\fRestorations\x12G\n" +
 	"\vRestoration\x12\x1c.choir.v1.RestorationRequest\x1a\x1a.choir.v1.RestorationReply2F\n" +
 	"\aRosters\x12;\n" +
-	"\aCatchUp\x12\x18.choir.v1.CatchUpRequest\x1a\x16.choir.v1.CatchUpReply2J\n" +
+	"\aCatchUp\x12\x18.choir.v1.CatchUpRequest\x1a\x16.choir.v1.CatchUpReply2\x9a\x01\n" +
 	"\vSuccessions\x12;\n" +
-	"\aSucceed\x12\x18.choir.v1.SucceedRequest\x1a\x16.choir.v1.SucceedReply2F\n" +
+	"\aSucceed\x12\x18.choir.v1.SucceedRequest\x1a\x16.choir.v1.SucceedReply\x12N\n" +
+	"\x10ListReplacements\x12\x1d.choir.v1.ReplacementsRequest\x1a\x1b.choir.v1.ReplacementsReply2F\n" +
 	"\x05Heads\x12=\n" +
 	"\x05Prove\x12\x1a.choir.v1.ProveHeadRequest\x1a\x18.choir.v1.ProveHeadReply2\xfc\x02\n" +
 	"\x05Peers\x12;\n" +
@@ -22402,7 +22534,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 263)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 265)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -22422,661 +22554,665 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*FinishMoveRequest)(nil),         // 15: choir.v1.FinishMoveRequest
 	(*FinishMoveReply)(nil),           // 16: choir.v1.FinishMoveReply
 	(*FinishMove)(nil),                // 17: choir.v1.FinishMove
-	(*SucceedRequest)(nil),            // 18: choir.v1.SucceedRequest
-	(*SucceedReply)(nil),              // 19: choir.v1.SucceedReply
-	(*SucceedNode)(nil),               // 20: choir.v1.SucceedNode
-	(*EnrolRequest)(nil),              // 21: choir.v1.EnrolRequest
-	(*EnrolReply)(nil),                // 22: choir.v1.EnrolReply
-	(*RenewRequest)(nil),              // 23: choir.v1.RenewRequest
-	(*MembershipRequest)(nil),         // 24: choir.v1.MembershipRequest
-	(*MembershipReply)(nil),           // 25: choir.v1.MembershipReply
-	(*CatchUpRequest)(nil),            // 26: choir.v1.CatchUpRequest
-	(*CatchUpReply)(nil),              // 27: choir.v1.CatchUpReply
-	(*RosterLink)(nil),                // 28: choir.v1.RosterLink
-	(*JoinRequest)(nil),               // 29: choir.v1.JoinRequest
-	(*JoinReply)(nil),                 // 30: choir.v1.JoinReply
-	(*Signature)(nil),                 // 31: choir.v1.Signature
-	(*EpochKey)(nil),                  // 32: choir.v1.EpochKey
-	(*RoundKey)(nil),                  // 33: choir.v1.RoundKey
-	(*PollRequest)(nil),               // 34: choir.v1.PollRequest
-	(*Progress)(nil),                  // 35: choir.v1.Progress
-	(*NodeReport)(nil),                // 36: choir.v1.NodeReport
-	(*ModelReport)(nil),               // 37: choir.v1.ModelReport
-	(*Serving)(nil),                   // 38: choir.v1.Serving
-	(*Reason)(nil),                    // 39: choir.v1.Reason
-	(*Unfit)(nil),                     // 40: choir.v1.Unfit
-	(*Decline)(nil),                   // 41: choir.v1.Decline
-	(*TrainerFailure)(nil),            // 42: choir.v1.TrainerFailure
-	(*PollReply)(nil),                 // 43: choir.v1.PollReply
-	(*Enclosure)(nil),                 // 44: choir.v1.Enclosure
-	(*ProveHeadRequest)(nil),          // 45: choir.v1.ProveHeadRequest
-	(*ProveHeadReply)(nil),            // 46: choir.v1.ProveHeadReply
-	(*LogPrefix)(nil),                 // 47: choir.v1.LogPrefix
-	(*RoundEnd)(nil),                  // 48: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 49: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 50: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 51: choir.v1.Task
-	(*ExchangeRequest)(nil),           // 52: choir.v1.ExchangeRequest
-	(*ExchangeReply)(nil),             // 53: choir.v1.ExchangeReply
-	(*RelayRequest)(nil),              // 54: choir.v1.RelayRequest
-	(*RelayReply)(nil),                // 55: choir.v1.RelayReply
-	(*JobSpec)(nil),                   // 56: choir.v1.JobSpec
-	(*Examples)(nil),                  // 57: choir.v1.Examples
-	(*LabelMatch)(nil),                // 58: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 59: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 60: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 61: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 62: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 63: choir.v1.Outcome
-	(*Receipt)(nil),                   // 64: choir.v1.Receipt
-	(*Refusal)(nil),                   // 65: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 66: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 67: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 68: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 69: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 70: choir.v1.Release
-	(*Canary)(nil),                    // 71: choir.v1.Canary
-	(*ServingSum)(nil),                // 72: choir.v1.ServingSum
-	(*Variant)(nil),                   // 73: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 74: choir.v1.EvaluationSum
-	(*BaselineMetrics)(nil),           // 75: choir.v1.BaselineMetrics
-	(*Scorecard)(nil),                 // 76: choir.v1.Scorecard
-	(*Standing)(nil),                  // 77: choir.v1.Standing
-	(*Backtest)(nil),                  // 78: choir.v1.Backtest
-	(*Figure)(nil),                    // 79: choir.v1.Figure
-	(*Measurement)(nil),               // 80: choir.v1.Measurement
-	(*TrafficReading)(nil),            // 81: choir.v1.TrafficReading
-	(*StepTime)(nil),                  // 82: choir.v1.StepTime
-	(*Straggler)(nil),                 // 83: choir.v1.Straggler
-	(*RoundTime)(nil),                 // 84: choir.v1.RoundTime
-	(*Usage)(nil),                     // 85: choir.v1.Usage
-	(*CreateTokenRequest)(nil),        // 86: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 87: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 88: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 89: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 90: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 91: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 92: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 93: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 94: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 95: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 96: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 97: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 98: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 99: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 100: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 101: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 102: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 103: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 104: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 105: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 106: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 107: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 108: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 109: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 110: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 111: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 112: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 113: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 114: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 115: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 116: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 117: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 118: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 119: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 120: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 121: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 122: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 123: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 124: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 125: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 126: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 127: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 128: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 129: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 130: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 131: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 132: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 133: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 134: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 135: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 136: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 137: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 138: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 139: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 140: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 141: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 142: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 143: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 144: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 145: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 146: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 147: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 148: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 149: choir.v1.Policy
-	(*DecideRequest)(nil),             // 150: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 151: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 152: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 153: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 154: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 155: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 156: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 157: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 158: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 159: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 160: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 161: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 162: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 163: choir.v1.CommittedReply
-	(*Command)(nil),                   // 164: choir.v1.Command
-	(*Weights)(nil),                   // 165: choir.v1.Weights
-	(*FileWeights)(nil),               // 166: choir.v1.FileWeights
-	(*Act)(nil),                       // 167: choir.v1.Act
-	(*RestoreCluster)(nil),            // 168: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 169: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 170: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 171: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 172: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 173: choir.v1.Enrol
-	(*RenewDevice)(nil),               // 174: choir.v1.RenewDevice
-	(*ExpireDevices)(nil),             // 175: choir.v1.ExpireDevices
-	(*SubmitJob)(nil),                 // 176: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 177: choir.v1.Reads
-	(*Prices)(nil),                    // 178: choir.v1.Prices
-	(*OpenRound)(nil),                 // 179: choir.v1.OpenRound
-	(*AdmitDevices)(nil),              // 180: choir.v1.AdmitDevices
-	(*FixGroups)(nil),                 // 181: choir.v1.FixGroups
-	(*Share)(nil),                     // 182: choir.v1.Share
-	(*GroupTerms)(nil),                // 183: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 184: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 185: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 186: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 187: choir.v1.Accepted
-	(*CutRound)(nil),                  // 188: choir.v1.CutRound
-	(*Charge)(nil),                    // 189: choir.v1.Charge
-	(*CloseRound)(nil),                // 190: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 191: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 192: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 193: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 194: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 195: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 196: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 197: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 198: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 199: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 200: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 201: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 202: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 203: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 204: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 205: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 206: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 207: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 208: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 209: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 210: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 211: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 212: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 213: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 214: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 215: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 216: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 217: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 218: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 219: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 220: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 221: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 222: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 223: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 224: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 225: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 226: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 227: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 228: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 229: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 230: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 231: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 232: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 233: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 234: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 235: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 236: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 237: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 238: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 239: choir.v1.RunPlan
-	(*Review)(nil),                    // 240: choir.v1.Review
-	(*ModelReview)(nil),               // 241: choir.v1.ModelReview
-	(*Moments)(nil),                   // 242: choir.v1.Moments
-	(*ColumnReview)(nil),              // 243: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 244: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 245: choir.v1.OddNode
-	(*Condition)(nil),                 // 246: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 247: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 248: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 249: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 250: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 251: choir.v1.ModelCondition
-	(*LiveCard)(nil),                  // 252: choir.v1.LiveCard
-	(*DriftedColumn)(nil),             // 253: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 254: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 255: choir.v1.Overview
-	(*ModelOverview)(nil),             // 256: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 257: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 258: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 259: choir.v1.Concern
-	nil,                               // 260: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 261: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 262: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 263: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 264: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 265: choir.v1.OrderStatus.SkippedEntry
+	(*ReplacementsRequest)(nil),       // 18: choir.v1.ReplacementsRequest
+	(*ReplacementsReply)(nil),         // 19: choir.v1.ReplacementsReply
+	(*SucceedRequest)(nil),            // 20: choir.v1.SucceedRequest
+	(*SucceedReply)(nil),              // 21: choir.v1.SucceedReply
+	(*SucceedNode)(nil),               // 22: choir.v1.SucceedNode
+	(*EnrolRequest)(nil),              // 23: choir.v1.EnrolRequest
+	(*EnrolReply)(nil),                // 24: choir.v1.EnrolReply
+	(*RenewRequest)(nil),              // 25: choir.v1.RenewRequest
+	(*MembershipRequest)(nil),         // 26: choir.v1.MembershipRequest
+	(*MembershipReply)(nil),           // 27: choir.v1.MembershipReply
+	(*CatchUpRequest)(nil),            // 28: choir.v1.CatchUpRequest
+	(*CatchUpReply)(nil),              // 29: choir.v1.CatchUpReply
+	(*RosterLink)(nil),                // 30: choir.v1.RosterLink
+	(*JoinRequest)(nil),               // 31: choir.v1.JoinRequest
+	(*JoinReply)(nil),                 // 32: choir.v1.JoinReply
+	(*Signature)(nil),                 // 33: choir.v1.Signature
+	(*EpochKey)(nil),                  // 34: choir.v1.EpochKey
+	(*RoundKey)(nil),                  // 35: choir.v1.RoundKey
+	(*PollRequest)(nil),               // 36: choir.v1.PollRequest
+	(*Progress)(nil),                  // 37: choir.v1.Progress
+	(*NodeReport)(nil),                // 38: choir.v1.NodeReport
+	(*ModelReport)(nil),               // 39: choir.v1.ModelReport
+	(*Serving)(nil),                   // 40: choir.v1.Serving
+	(*Reason)(nil),                    // 41: choir.v1.Reason
+	(*Unfit)(nil),                     // 42: choir.v1.Unfit
+	(*Decline)(nil),                   // 43: choir.v1.Decline
+	(*TrainerFailure)(nil),            // 44: choir.v1.TrainerFailure
+	(*PollReply)(nil),                 // 45: choir.v1.PollReply
+	(*Enclosure)(nil),                 // 46: choir.v1.Enclosure
+	(*ProveHeadRequest)(nil),          // 47: choir.v1.ProveHeadRequest
+	(*ProveHeadReply)(nil),            // 48: choir.v1.ProveHeadReply
+	(*LogPrefix)(nil),                 // 49: choir.v1.LogPrefix
+	(*RoundEnd)(nil),                  // 50: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 51: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 52: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 53: choir.v1.Task
+	(*ExchangeRequest)(nil),           // 54: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 55: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 56: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 57: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 58: choir.v1.JobSpec
+	(*Examples)(nil),                  // 59: choir.v1.Examples
+	(*LabelMatch)(nil),                // 60: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 61: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 62: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 63: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 64: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 65: choir.v1.Outcome
+	(*Receipt)(nil),                   // 66: choir.v1.Receipt
+	(*Refusal)(nil),                   // 67: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 68: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 69: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 70: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 71: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 72: choir.v1.Release
+	(*Canary)(nil),                    // 73: choir.v1.Canary
+	(*ServingSum)(nil),                // 74: choir.v1.ServingSum
+	(*Variant)(nil),                   // 75: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 76: choir.v1.EvaluationSum
+	(*BaselineMetrics)(nil),           // 77: choir.v1.BaselineMetrics
+	(*Scorecard)(nil),                 // 78: choir.v1.Scorecard
+	(*Standing)(nil),                  // 79: choir.v1.Standing
+	(*Backtest)(nil),                  // 80: choir.v1.Backtest
+	(*Figure)(nil),                    // 81: choir.v1.Figure
+	(*Measurement)(nil),               // 82: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 83: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 84: choir.v1.StepTime
+	(*Straggler)(nil),                 // 85: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 86: choir.v1.RoundTime
+	(*Usage)(nil),                     // 87: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 88: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 89: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 90: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 91: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 92: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 93: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 94: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 95: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 96: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 97: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 98: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 99: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 100: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 101: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 102: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 103: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 104: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 105: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 106: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 107: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 108: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 109: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 110: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 111: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 112: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 113: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 114: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 115: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 116: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 117: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 118: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 119: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 120: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 121: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 122: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 123: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 124: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 125: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 126: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 127: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 128: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 129: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 130: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 131: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 132: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 133: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 134: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 135: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 136: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 137: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 138: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 139: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 140: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 141: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 142: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 143: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 144: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 145: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 146: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 147: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 148: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 149: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 150: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 151: choir.v1.Policy
+	(*DecideRequest)(nil),             // 152: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 153: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 154: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 155: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 156: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 157: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 158: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 159: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 160: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 161: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 162: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 163: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 164: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 165: choir.v1.CommittedReply
+	(*Command)(nil),                   // 166: choir.v1.Command
+	(*Weights)(nil),                   // 167: choir.v1.Weights
+	(*FileWeights)(nil),               // 168: choir.v1.FileWeights
+	(*Act)(nil),                       // 169: choir.v1.Act
+	(*RestoreCluster)(nil),            // 170: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 171: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 172: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 173: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 174: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 175: choir.v1.Enrol
+	(*RenewDevice)(nil),               // 176: choir.v1.RenewDevice
+	(*ExpireDevices)(nil),             // 177: choir.v1.ExpireDevices
+	(*SubmitJob)(nil),                 // 178: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 179: choir.v1.Reads
+	(*Prices)(nil),                    // 180: choir.v1.Prices
+	(*OpenRound)(nil),                 // 181: choir.v1.OpenRound
+	(*AdmitDevices)(nil),              // 182: choir.v1.AdmitDevices
+	(*FixGroups)(nil),                 // 183: choir.v1.FixGroups
+	(*Share)(nil),                     // 184: choir.v1.Share
+	(*GroupTerms)(nil),                // 185: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 186: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 187: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 188: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 189: choir.v1.Accepted
+	(*CutRound)(nil),                  // 190: choir.v1.CutRound
+	(*Charge)(nil),                    // 191: choir.v1.Charge
+	(*CloseRound)(nil),                // 192: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 193: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 194: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 195: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 196: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 197: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 198: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 199: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 200: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 201: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 202: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 203: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 204: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 205: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 206: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 207: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 208: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 209: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 210: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 211: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 212: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 213: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 214: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 215: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 216: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 217: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 218: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 219: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 220: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 221: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 222: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 223: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 224: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 225: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 226: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 227: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 228: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 229: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 230: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 231: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 232: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 233: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 234: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 235: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 236: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 237: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 238: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 239: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 240: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 241: choir.v1.RunPlan
+	(*Review)(nil),                    // 242: choir.v1.Review
+	(*ModelReview)(nil),               // 243: choir.v1.ModelReview
+	(*Moments)(nil),                   // 244: choir.v1.Moments
+	(*ColumnReview)(nil),              // 245: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 246: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 247: choir.v1.OddNode
+	(*Condition)(nil),                 // 248: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 249: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 250: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 251: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 252: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 253: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 254: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 255: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 256: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 257: choir.v1.Overview
+	(*ModelOverview)(nil),             // 258: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 259: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 260: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 261: choir.v1.Concern
+	nil,                               // 262: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 263: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 264: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 265: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 266: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 267: choir.v1.OrderStatus.SkippedEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	56,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
-	56,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
+	58,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
+	58,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
 	13,  // 2: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
 	13,  // 3: choir.v1.LearntReply.doubtful:type_name -> choir.v1.LearntRelease
 	12,  // 4: choir.v1.LearntReply.jobs:type_name -> choir.v1.LearntJob
 	14,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	14,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
-	28,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	170, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
-	33,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	260, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
-	33,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
-	41,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
-	33,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
-	40,  // 14: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
-	35,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
-	36,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
-	38,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	246, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
-	33,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
+	172, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
+	262, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
+	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
+	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
+	42,  // 14: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
+	37,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
+	38,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
+	40,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
+	248, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	35,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
-	37,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	244, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
-	39,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
-	39,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
-	39,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
-	39,  // 26: choir.v1.Unfit.cause:type_name -> choir.v1.Reason
-	33,  // 27: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	39,  // 28: choir.v1.Decline.cause:type_name -> choir.v1.Reason
-	51,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	49,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	50,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	48,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	50,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	230, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	247, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
-	44,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
-	47,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	33,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	33,  // 39: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	39,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	246, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	41,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
+	41,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
+	41,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
+	41,  // 26: choir.v1.Unfit.cause:type_name -> choir.v1.Reason
+	35,  // 27: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	41,  // 28: choir.v1.Decline.cause:type_name -> choir.v1.Reason
+	53,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	51,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	52,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	50,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	52,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	232, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	249, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	46,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
+	49,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	35,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	35,  // 39: choir.v1.Task.key:type_name -> choir.v1.RoundKey
 	0,   // 40: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	56,  // 41: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	32,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	31,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	33,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	238, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	238, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
-	33,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	58,  // 41: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	34,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	33,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	35,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	240, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	240, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	35,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 48: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 49: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	52,  // 50: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	58,  // 51: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	57,  // 52: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	50,  // 53: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	60,  // 54: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	33,  // 55: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	63,  // 56: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	33,  // 57: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	64,  // 58: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	65,  // 59: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	31,  // 60: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	31,  // 61: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	45,  // 62: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	46,  // 63: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	73,  // 64: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	31,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	71,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	98,  // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	238, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	238, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	77,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
-	72,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	72,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	74,  // 73: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	79,  // 74: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	79,  // 75: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	75,  // 76: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
-	76,  // 77: choir.v1.BaselineMetrics.scorecard:type_name -> choir.v1.Scorecard
-	79,  // 78: choir.v1.Standing.metric:type_name -> choir.v1.Figure
-	79,  // 79: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
-	39,  // 80: choir.v1.Standing.cause:type_name -> choir.v1.Reason
-	78,  // 81: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
-	74,  // 82: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
-	76,  // 83: choir.v1.Standing.scorecard:type_name -> choir.v1.Scorecard
-	81,  // 84: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	82,  // 85: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	83,  // 86: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	54,  // 50: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	60,  // 51: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	59,  // 52: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	52,  // 53: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	62,  // 54: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	35,  // 55: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	65,  // 56: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	35,  // 57: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	66,  // 58: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	67,  // 59: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	33,  // 60: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	33,  // 61: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	47,  // 62: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	48,  // 63: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	75,  // 64: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	33,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	73,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	100, // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	240, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	240, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	79,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
+	74,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	74,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	76,  // 73: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	81,  // 74: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	81,  // 75: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	77,  // 76: choir.v1.EvaluationSum.baseline:type_name -> choir.v1.BaselineMetrics
+	78,  // 77: choir.v1.BaselineMetrics.scorecard:type_name -> choir.v1.Scorecard
+	81,  // 78: choir.v1.Standing.metric:type_name -> choir.v1.Figure
+	81,  // 79: choir.v1.Standing.baseline:type_name -> choir.v1.Figure
+	41,  // 80: choir.v1.Standing.cause:type_name -> choir.v1.Reason
+	80,  // 81: choir.v1.Standing.backtest:type_name -> choir.v1.Backtest
+	76,  // 82: choir.v1.Standing.baskets:type_name -> choir.v1.EvaluationSum
+	78,  // 83: choir.v1.Standing.scorecard:type_name -> choir.v1.Scorecard
+	83,  // 84: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	84,  // 85: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	85,  // 86: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
 	2,   // 87: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	82,  // 88: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	83,  // 89: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	261, // 90: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	90,  // 91: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	262, // 92: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	95,  // 93: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	263, // 94: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	99,  // 95: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	36,  // 96: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	97,  // 97: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	96,  // 98: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	39,  // 99: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
-	97,  // 100: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	39,  // 101: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
-	106, // 102: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	113, // 103: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	210, // 104: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	114, // 105: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	210, // 106: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	210, // 107: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	139, // 108: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	134, // 109: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	67,  // 110: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	70,  // 111: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	56,  // 112: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	56,  // 113: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	78,  // 114: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	136, // 115: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	137, // 116: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	141, // 117: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	159, // 118: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	73,  // 119: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	140, // 120: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	239, // 121: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	240, // 122: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	245, // 123: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	56,  // 124: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	56,  // 125: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
-	136, // 126: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	42,  // 127: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	85,  // 128: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	85,  // 129: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	77,  // 130: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	39,  // 131: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	35,  // 132: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	84,  // 88: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	85,  // 89: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	263, // 90: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	92,  // 91: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	264, // 92: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	97,  // 93: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	265, // 94: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	101, // 95: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	38,  // 96: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	99,  // 97: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	98,  // 98: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	41,  // 99: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	99,  // 100: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	41,  // 101: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	108, // 102: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	115, // 103: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	212, // 104: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	116, // 105: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	212, // 106: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	212, // 107: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	141, // 108: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	136, // 109: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	69,  // 110: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	72,  // 111: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	58,  // 112: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	58,  // 113: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	80,  // 114: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
+	138, // 115: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	139, // 116: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	143, // 117: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	161, // 118: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	75,  // 119: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	142, // 120: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	241, // 121: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	242, // 122: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	247, // 123: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	58,  // 124: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	58,  // 125: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	138, // 126: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	44,  // 127: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	87,  // 128: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	87,  // 129: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	79,  // 130: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	41,  // 131: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	37,  // 132: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
 	0,   // 133: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	74,  // 134: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	142, // 135: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	84,  // 136: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	76,  // 134: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	144, // 135: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	86,  // 136: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
 	2,   // 137: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	143, // 138: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	182, // 139: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	146, // 140: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	95,  // 141: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
-	33,  // 142: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	50,  // 143: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	33,  // 144: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	145, // 138: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	184, // 139: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	148, // 140: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	97,  // 141: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
+	35,  // 142: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	52,  // 143: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	35,  // 144: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
 	2,   // 145: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	159, // 146: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	159, // 147: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	158, // 148: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	157, // 149: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	155, // 150: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	249, // 151: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	42,  // 152: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	81,  // 153: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	39,  // 154: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	38,  // 155: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	35,  // 156: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	36,  // 157: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	39,  // 158: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	39,  // 159: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	31,  // 160: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	169, // 161: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	171, // 162: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	172, // 163: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	173, // 164: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	176, // 165: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	179, // 166: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	186, // 167: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	188, // 168: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	189, // 169: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	190, // 170: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	192, // 171: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	193, // 172: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	194, // 173: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	208, // 174: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	195, // 175: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	196, // 176: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	200, // 177: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	201, // 178: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	202, // 179: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	203, // 180: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	205, // 181: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	209, // 182: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	211, // 183: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	213, // 184: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	220, // 185: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	214, // 186: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	215, // 187: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	168, // 188: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	216, // 189: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	217, // 190: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	218, // 191: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	219, // 192: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	20,  // 193: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	204, // 194: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	181, // 195: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	185, // 196: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	221, // 197: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	222, // 198: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	197, // 199: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	161, // 146: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	161, // 147: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	160, // 148: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	159, // 149: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	157, // 150: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	251, // 151: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	44,  // 152: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	83,  // 153: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	41,  // 154: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	40,  // 155: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	37,  // 156: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	38,  // 157: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	41,  // 158: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	41,  // 159: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	33,  // 160: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	171, // 161: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	173, // 162: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	174, // 163: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	175, // 164: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	178, // 165: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	181, // 166: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	188, // 167: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	190, // 168: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	191, // 169: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	192, // 170: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	194, // 171: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	195, // 172: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	196, // 173: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	210, // 174: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	197, // 175: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	198, // 176: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	202, // 177: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	203, // 178: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	204, // 179: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	205, // 180: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	207, // 181: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	211, // 182: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	213, // 183: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	215, // 184: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	222, // 185: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	216, // 186: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	217, // 187: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	170, // 188: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	218, // 189: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	219, // 190: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	220, // 191: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	221, // 192: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	22,  // 193: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	206, // 194: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	183, // 195: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	187, // 196: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	223, // 197: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	224, // 198: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	199, // 199: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
 	17,  // 200: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
-	174, // 201: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
-	175, // 202: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	212, // 203: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	180, // 204: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	165, // 205: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	167, // 206: choir.v1.Command.act:type_name -> choir.v1.Act
-	165, // 207: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	80,  // 208: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	166, // 209: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	170, // 210: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	32,  // 211: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	264, // 212: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	56,  // 213: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	178, // 214: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	237, // 215: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	177, // 216: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	78,  // 217: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	33,  // 218: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	176, // 201: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	177, // 202: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	214, // 203: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	182, // 204: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	167, // 205: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	169, // 206: choir.v1.Command.act:type_name -> choir.v1.Act
+	167, // 207: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	82,  // 208: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	168, // 209: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	172, // 210: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	34,  // 211: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	266, // 212: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	58,  // 213: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	180, // 214: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	239, // 215: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	179, // 216: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	80,  // 217: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	35,  // 218: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
 	0,   // 219: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	181, // 220: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	33,  // 221: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	33,  // 222: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	183, // 223: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	182, // 224: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	33,  // 225: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	33,  // 226: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	187, // 227: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	33,  // 228: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	33,  // 229: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	33,  // 230: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	74,  // 231: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	191, // 232: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	184, // 233: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	240, // 234: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	33,  // 235: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	39,  // 236: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	33,  // 237: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	73,  // 238: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	74,  // 239: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	33,  // 240: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	237, // 241: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	239, // 242: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	206, // 243: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	207, // 244: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	39,  // 245: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	210, // 246: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	210, // 247: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	228, // 248: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	227, // 249: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	229, // 250: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	265, // 251: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	24,  // 252: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	233, // 253: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	230, // 254: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	238, // 255: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	238, // 256: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	241, // 257: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	243, // 258: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	242, // 259: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	242, // 260: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	244, // 261: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	250, // 262: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	251, // 263: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	248, // 264: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	253, // 265: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	252, // 266: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	256, // 267: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	259, // 268: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	79,  // 269: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	79,  // 270: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	257, // 271: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	258, // 272: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	77,  // 273: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	79,  // 274: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	76,  // 275: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	79,  // 276: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	21,  // 277: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	23,  // 278: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	29,  // 279: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	24,  // 280: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	34,  // 281: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	59,  // 282: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	62,  // 283: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	66,  // 284: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	69,  // 285: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	52,  // 286: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	86,  // 287: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	88,  // 288: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	91,  // 289: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	93,  // 290: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	100, // 291: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	102, // 292: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	104, // 293: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	107, // 294: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	111, // 295: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	115, // 296: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	117, // 297: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	119, // 298: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	109, // 299: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	121, // 300: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	123, // 301: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	132, // 302: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	134, // 303: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	138, // 304: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	138, // 305: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	69,  // 306: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	66,  // 307: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	144, // 308: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	147, // 309: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	125, // 310: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	127, // 311: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	234, // 312: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	131, // 313: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	130, // 314: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	129, // 315: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	67,  // 316: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	148, // 317: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	150, // 318: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	223, // 319: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	225, // 320: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	231, // 321: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	183, // 220: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	35,  // 221: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	35,  // 222: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	185, // 223: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	184, // 224: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	35,  // 225: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	35,  // 226: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	189, // 227: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	35,  // 228: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	35,  // 229: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	35,  // 230: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	76,  // 231: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	193, // 232: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	186, // 233: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	242, // 234: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	35,  // 235: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	41,  // 236: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	35,  // 237: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	75,  // 238: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	76,  // 239: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	35,  // 240: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	239, // 241: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	241, // 242: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	208, // 243: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	209, // 244: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 245: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	212, // 246: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	212, // 247: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	230, // 248: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	229, // 249: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	231, // 250: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	267, // 251: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 252: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	235, // 253: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	232, // 254: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	240, // 255: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	240, // 256: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	243, // 257: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	245, // 258: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	244, // 259: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	244, // 260: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	246, // 261: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	252, // 262: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	253, // 263: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	250, // 264: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	255, // 265: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	254, // 266: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	258, // 267: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	261, // 268: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	81,  // 269: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	81,  // 270: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	259, // 271: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	260, // 272: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	79,  // 273: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	81,  // 274: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	78,  // 275: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	81,  // 276: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 277: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 278: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 279: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 280: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 281: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	61,  // 282: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	64,  // 283: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	68,  // 284: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	71,  // 285: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	54,  // 286: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	88,  // 287: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	90,  // 288: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	93,  // 289: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	95,  // 290: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	102, // 291: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	104, // 292: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	106, // 293: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	109, // 294: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	113, // 295: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	117, // 296: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	119, // 297: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	121, // 298: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	111, // 299: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	123, // 300: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	125, // 301: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	134, // 302: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	136, // 303: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	140, // 304: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	140, // 305: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	71,  // 306: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	68,  // 307: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	146, // 308: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	149, // 309: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	127, // 310: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	129, // 311: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	236, // 312: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	133, // 313: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	132, // 314: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	131, // 315: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	69,  // 316: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	150, // 317: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	152, // 318: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	225, // 319: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	227, // 320: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	233, // 321: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
 	4,   // 322: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
 	6,   // 323: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
 	8,   // 324: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
 	10,  // 325: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	198, // 326: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	200, // 326: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
 	15,  // 327: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	235, // 328: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	26,  // 329: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	18,  // 330: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	45,  // 331: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	152, // 332: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	67,  // 333: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	66,  // 334: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	154, // 335: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	160, // 336: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	162, // 337: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	54,  // 338: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	254, // 339: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	22,  // 340: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	22,  // 341: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	30,  // 342: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	25,  // 343: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	43,  // 344: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	61,  // 345: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	63,  // 346: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	67,  // 347: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	70,  // 348: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	53,  // 349: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	87,  // 350: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	89,  // 351: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	92,  // 352: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	94,  // 353: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	101, // 354: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	103, // 355: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	105, // 356: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	108, // 357: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	112, // 358: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	116, // 359: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	118, // 360: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	120, // 361: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	110, // 362: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	122, // 363: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	124, // 364: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	133, // 365: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	135, // 366: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	139, // 367: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	139, // 368: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	70,  // 369: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	67,  // 370: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	145, // 371: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	67,  // 372: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	126, // 373: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	128, // 374: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	67,  // 375: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	70,  // 376: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	70,  // 377: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	135, // 378: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 379: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	149, // 380: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	151, // 381: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	224, // 382: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	226, // 383: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	232, // 384: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 385: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 386: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 387: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 388: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	199, // 389: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 390: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	236, // 391: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	27,  // 392: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	19,  // 393: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	46,  // 394: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	153, // 395: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	68,  // 396: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	67,  // 397: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	156, // 398: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	161, // 399: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	163, // 400: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	55,  // 401: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	255, // 402: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	340, // [340:403] is the sub-list for method output_type
-	277, // [277:340] is the sub-list for method input_type
+	237, // 328: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 329: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 330: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 331: choir.v1.Successions.ListReplacements:input_type -> choir.v1.ReplacementsRequest
+	47,  // 332: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	154, // 333: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	69,  // 334: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	68,  // 335: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	156, // 336: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	162, // 337: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	164, // 338: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	56,  // 339: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	256, // 340: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 341: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 342: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 343: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 344: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 345: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	63,  // 346: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	65,  // 347: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	69,  // 348: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	72,  // 349: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	55,  // 350: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	89,  // 351: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	91,  // 352: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	94,  // 353: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	96,  // 354: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	103, // 355: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	105, // 356: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	107, // 357: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	110, // 358: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	114, // 359: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	118, // 360: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	120, // 361: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	122, // 362: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	112, // 363: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	124, // 364: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	126, // 365: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	135, // 366: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	137, // 367: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	141, // 368: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	141, // 369: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	72,  // 370: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	69,  // 371: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	147, // 372: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	69,  // 373: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	128, // 374: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	130, // 375: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	69,  // 376: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	72,  // 377: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	72,  // 378: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	137, // 379: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 380: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	151, // 381: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	153, // 382: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	226, // 383: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	228, // 384: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	234, // 385: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 386: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 387: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 388: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 389: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	201, // 390: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 391: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	238, // 392: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 393: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 394: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 395: choir.v1.Successions.ListReplacements:output_type -> choir.v1.ReplacementsReply
+	48,  // 396: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	155, // 397: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	70,  // 398: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	69,  // 399: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	158, // 400: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	163, // 401: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	165, // 402: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	57,  // 403: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	257, // 404: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	341, // [341:405] is the sub-list for method output_type
+	277, // [277:341] is the sub-list for method input_type
 	277, // [277:277] is the sub-list for extension type_name
 	277, // [277:277] is the sub-list for extension extendee
 	0,   // [0:277] is the sub-list for field type_name
@@ -23087,28 +23223,28 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[56].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[58].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[58].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[60].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[60].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[62].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[126].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[128].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[161].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[163].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -23161,7 +23297,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   263,
+			NumMessages:   265,
 			NumExtensions: 0,
 			NumServices:   21,
 		},

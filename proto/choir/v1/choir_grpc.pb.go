@@ -18,6 +18,7 @@ package choirv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -3279,7 +3280,8 @@ var Rosters_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Successions_Succeed_FullMethodName = "/choir.v1.Successions/Succeed"
+	Successions_Succeed_FullMethodName          = "/choir.v1.Successions/Succeed"
+	Successions_ListReplacements_FullMethodName = "/choir.v1.Successions/ListReplacements"
 )
 
 // SuccessionsClient is the client API for Successions service.
@@ -3290,6 +3292,8 @@ const (
 type SuccessionsClient interface {
 	// Succeed transfers the old node's privacy account to the caller. It is idempotent.
 	Succeed(ctx context.Context, in *SucceedRequest, opts ...grpc.CallOption) (*SucceedReply, error)
+	// ListReplacements proves which keys have been replaced by moves. Repeat it until it is empty.
+	ListReplacements(ctx context.Context, in *ReplacementsRequest, opts ...grpc.CallOption) (*ReplacementsReply, error)
 }
 
 type successionsClient struct {
@@ -3310,6 +3314,16 @@ func (c *successionsClient) Succeed(ctx context.Context, in *SucceedRequest, opt
 	return out, nil
 }
 
+func (c *successionsClient) ListReplacements(ctx context.Context, in *ReplacementsRequest, opts ...grpc.CallOption) (*ReplacementsReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReplacementsReply)
+	err := c.cc.Invoke(ctx, Successions_ListReplacements_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SuccessionsServer is the server API for Successions service.
 // All implementations must embed UnimplementedSuccessionsServer
 // for forward compatibility.
@@ -3318,6 +3332,8 @@ func (c *successionsClient) Succeed(ctx context.Context, in *SucceedRequest, opt
 type SuccessionsServer interface {
 	// Succeed transfers the old node's privacy account to the caller. It is idempotent.
 	Succeed(context.Context, *SucceedRequest) (*SucceedReply, error)
+	// ListReplacements proves which keys have been replaced by moves. Repeat it until it is empty.
+	ListReplacements(context.Context, *ReplacementsRequest) (*ReplacementsReply, error)
 	mustEmbedUnimplementedSuccessionsServer()
 }
 
@@ -3330,6 +3346,9 @@ type UnimplementedSuccessionsServer struct{}
 
 func (UnimplementedSuccessionsServer) Succeed(context.Context, *SucceedRequest) (*SucceedReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Succeed not implemented")
+}
+func (UnimplementedSuccessionsServer) ListReplacements(context.Context, *ReplacementsRequest) (*ReplacementsReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListReplacements not implemented")
 }
 func (UnimplementedSuccessionsServer) mustEmbedUnimplementedSuccessionsServer() {}
 func (UnimplementedSuccessionsServer) testEmbeddedByValue()                     {}
@@ -3370,6 +3389,24 @@ func _Successions_Succeed_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Successions_ListReplacements_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReplacementsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SuccessionsServer).ListReplacements(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Successions_ListReplacements_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SuccessionsServer).ListReplacements(ctx, req.(*ReplacementsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Successions_ServiceDesc is the grpc.ServiceDesc for Successions service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -3380,6 +3417,10 @@ var Successions_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Succeed",
 			Handler:    _Successions_Succeed_Handler,
+		},
+		{
+			MethodName: "ListReplacements",
+			Handler:    _Successions_ListReplacements_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

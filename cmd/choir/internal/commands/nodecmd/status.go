@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/node"
+	"choir.example/privacy/seal"
 )
 
 // statusCommand is `choir node status`.
@@ -198,6 +199,10 @@ func printMasks(out io.Writer, s *node.Status) {
 	if m := s.Masks; m != nil {
 		fmt.Fprintf(out, "sends only masked updates (hide_among %d, colluders %d), and pins %s\n",
 			m.HideAmong, m.Colluders, format.Count(m.Peers, "peer"))
+		for _, peer := range s.MovedPeers {
+			fmt.Fprintf(out, "the pinned peer %s has moved, and its pin now applies to %s (%x)\n",
+				peer.From, peer.To, seal.KeyFingerprint(peer.NewKey))
+		}
 		if m.MaxShare > 0 {
 			fmt.Fprintf(out, "withdraws from any round in which its update could be more than %.4g %% of "+
 				"the sum\n",

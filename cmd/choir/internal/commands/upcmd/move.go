@@ -140,6 +140,10 @@ func planMove(ctx context.Context, t *cli.Terminal, file localnode.File) (*node.
 // confirm states what the move costs, and asks for confirmation unless the move has already begun.
 func (c *MoveCommand) confirm(t *cli.Terminal, m *node.Move, staying []string) error {
 	if m.IsOutgoing() {
+		m.TrustLog = m.TrustLog || c.To != m.To && c.TrustLog
+		if m.TrustLog && len(m.Regroup) > 0 {
+			fmt.Fprint(t.Err, regroupAdvice(m))
+		}
 		if c.To == m.To || c.TrustLog {
 			return nil
 		}
@@ -147,9 +151,9 @@ func (c *MoveCommand) confirm(t *cli.Terminal, m *node.Move, staying []string) e
 			fmt.Sprintf("add --to %s; if that node is lost or its name is taken, add --trust-log", m.To))
 	}
 	if len(m.Regroup) > 0 {
-		fmt.Fprintf(t.Err, "This move needs a regrouping. %sSums from before and after a regrouping can "+
-			"reveal the metrics of nodes that change sets; see choir job regroup --help.\nOwners who have "+
-			"pinned %s must first pin its new key, which choir join prints.\n", regroupAdvice(m), m.From)
+		fmt.Fprintf(t.Err, "%s takes the place of %s in masked jobs and in its peers' pins. Do not revoke "+
+			"%[2]s, and first upgrade\nany coordinators and peers older than version 6. Otherwise these "+
+			"jobs need a regrouping: %s.\n", c.To, m.From, strings.Join(m.Regroup, ", "))
 	}
 	if len(staying) > 0 {
 		fmt.Fprintf(t.Err, "These settings describe this machine and do not move: %s.\n",
@@ -160,9 +164,9 @@ func (c *MoveCommand) confirm(t *cli.Terminal, m *node.Move, staying []string) e
 }
 
 func regroupAdvice(m *node.Move) string {
-	return fmt.Sprintf("Masked jobs ignore the fixed set of %s, which can stop their releases.\n"+
-		"After the last move, an operator must regroup each job that still runs:\n"+
-		"  choir job regroup %s\n", m.From, strings.Join(m.Regroup, "\n  choir job regroup "))
+	return fmt.Sprintf("The new node does not take the place of %s in fixed sets, which can stop the "+
+		"releases of %s.\nAn operator must run this command, which explains what it reveals:\n"+
+		"  choir job regroup --all\n", m.From, strings.Join(m.Regroup, ", "))
 }
 
 // write replaces the move file atomically.
@@ -193,8 +197,10 @@ func (c *MoveCommand) write(
 }
 
 func (c *MoveCommand) printInstructions(t *cli.Terminal, m *node.Move, lock seal.Lock) error {
-	facts := map[string]any{"node": m.From, "successor": m.To, "file": c.Out,
-		"regroup": append([]string{}, m.Regroup...)}
+	facts := map[string]any{"node": m.From, "successor": m.To, "file": c.Out, "regroup": []string{}}
+	if m.TrustLog && len(m.Regroup) > 0 {
+		facts["regroup"] = m.Regroup
+	}
 	secret := "It asks for your passphrase."
 	if c.Passphrase == "" {
 		facts["passphrase"] = lock.Passphrase

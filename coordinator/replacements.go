@@ -1,0 +1,66 @@
+package coordinator
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
+)
+
+// maxReplacements limits the proofs in one reply, so that it fits a slow connection.
+const maxReplacements = 16
+
+// ListReplacements proves the oldest key replacements that the calling node does not know yet.
+func (c successionsService) ListReplacements(
+	ctx context.Context, req *choirv1.ReplacementsRequest,
+) (*choirv1.ReplacementsReply, error) {
+	s, reply, known := c.replica.State(), &choirv1.ReplacementsReply{}, map[uint64]bool{}
+	for _, prefix := range req.Known {
+		known[prefix] = true
+	}
+	for _, r := range s.Replacements {
+		if known[binary.BigEndian.Uint64(s.NodeKey(r.From))] {
+			continue
+		}
+		proof := c.attester.prove(ctx,
+			func(held *attestedHead) (uint64, bool) { return r.Leaf, r.Leaf < held.Size })
+		if proof == nil {
+			return nil, status.Error(codes.Unavailable,
+				"a majority of the coordinators has not signed the latest move yet")
+		}
+		if reply.Proofs = append(reply.Proofs, proof); len(reply.Proofs) == maxReplacements {
+			break
+		}
+	}
+	return reply, nil
+}
+
+// canReplace reports whether the coordinators and the other members of a node's fixed sets are new
+// enough to accept its successor. An older member would decline every round of its set.
+func (c *Coordinator) canReplace(ctx context.Context, s *state.State, node string) bool {
+	older, _ := c.olderNodes(ctx, s, uint32(protocol.KeyReplacements))
+	isOlder := func(peer string) bool { return peer != node && slices.Contains(older, peer) }
+	for _, j := range s.Jobs {
+		for _, set := range j.Fixed {
+			if !j.Ended() && slices.Contains(set, node) && slices.ContainsFunc(set, isOlder) {
+				return false
+			}
+		}
+	}
+	return protocol.KeyReplacements.In(s.Speaks())
+}
+
+// lastReplacement returns the newest key replacement, or zero if there is none.
+func lastReplacement(s *state.State) (last state.Replacement) {
+	if n := len(s.Replacements); n > 0 {
+		last = s.Replacements[n-1]
+	}
+	return last
+}
