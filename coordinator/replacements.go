@@ -45,8 +45,11 @@ func (c successionsService) ListReplacements(
 // canReplace reports whether the coordinators and the other members of a node's fixed sets are new
 // enough to accept its successor. An older member would decline every round of its set.
 func (c *Coordinator) canReplace(ctx context.Context, s *state.State, node string) bool {
-	older, _ := c.olderNodes(ctx, s, uint32(protocol.KeyReplacements))
-	isOlder := func(peer string) bool { return peer != node && slices.Contains(older, peer) }
+	all := c.presence.Fleet(ctx, s)
+	isOlder := func(peer string) bool {
+		polled := all[peer].Expires != 0 // restored coordinators do not know the versions yet
+		return peer != node && polled && !protocol.KeyReplacements.In(all[peer].Protocol)
+	}
 	for _, j := range s.Jobs {
 		for _, set := range j.Fixed {
 			if !j.Ended() && slices.Contains(set, node) && slices.ContainsFunc(set, isOlder) {

@@ -22,13 +22,16 @@ func (m *removal) maskedParties(n1 *lifeShop) []*lifeShop {
 		m.fill(s)
 		m.fillValidation(s)
 	}
-	for name, rounds := range map[string]int{"logistic": 2, "trees": 12} {
-		m.write("job.yaml", "{name: %[1]s, model: %[1]s, schema: visits.yaml, rounds: %d, every: 3m,\n"+
-			"  architecture: {name: %[1]s}, privacy: {updates: masked}}\n", name, rounds)
-		m.choir("job submit ./job.yaml")
-	}
-	time.Sleep(time.Minute)
+	m.recurMasked("logistic", 2)
+	m.recurMasked("trees", 12)
 	return all
+}
+
+func (m *removal) recurMasked(family string, rounds int) {
+	m.write("job.yaml", "{name: %[1]s, model: %[1]s, schema: visits.yaml, rounds: %d, every: 3m,\n"+
+		"  architecture: {name: %[1]s}, privacy: {updates: masked}}\n", family, rounds)
+	m.choir("job submit ./job.yaml")
+	time.Sleep(time.Minute)
 }
 
 // wantReleases checks how many models get a new release within the next runs.
@@ -58,6 +61,8 @@ func TestMovesKeepFixedSetsAndPins(t *testing.T) {
 		second := m.move(all[1], "z2")
 		m.switchOn(all[2])
 		m.wantReleases(second, 2)
+		m.recurMasked("mlp", 2) // a new job inherits the table's set
+		m.choir("model show mlp")
 		if s := m.status(second); s.Masks.Peers != 2 || len(s.Declined) > 0 {
 			m.failf(ruleWorks, "z2 pins %d peers, and has declined %+v", s.Masks.Peers, s.Declined)
 		}
@@ -65,6 +70,22 @@ func TestMovesKeepFixedSetsAndPins(t *testing.T) {
 		if alerts, _, _ := m.command("status"); strings.Contains(alerts, "regroup") {
 			m.failf(ruleWorks, "the status advises a regrouping:\n%s", alerts)
 		}
+	})
+}
+
+func TestRestoredCoordinatorsRecordAMoveAgain(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	moveShop(t, "", func(m *removal, n1 *lifeShop) {
+		m.maskedParties(n1)
+		m.backUp()
+		moved := m.move(n1, "z1")
+		m.wantReleases(moved, 2)
+		moved.stop()
+		m.restore()
+		moved.knows = "" // it needs a token, because the backup lacks it
+		m.switchOn(moved)
+		m.wantReleases(moved, 2)
 	})
 }
 

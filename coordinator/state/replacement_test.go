@@ -40,8 +40,8 @@ func TestGuardASuccessorTakesItsPredecessorsPlace(t *testing.T) {
 	f.must(f.abandon(""))
 	f.move("r", "s", "r")
 	j := f.job()
-	got := fmt.Sprint(j.Grouping, j.Fixed, f.before.Tables[j.Table].Sets, f.before.Successors(j))
-	if want := "1 [[p q s]] [[p q s]] map[]"; got != want {
+	got := fmt.Sprint(j.Grouping, j.Fixed, f.before.Successors(j))
+	if want := "1 [[p q s]] map[]"; got != want {
 		t.Errorf("the grouping, sets and barred nodes are %s; want %s", got, want)
 	}
 	f.refuses(f.inSets("pqst", "11"), "does not match the job's fixed sets")

@@ -51,9 +51,11 @@ func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
 		}
 		for _, h := range e.Lifted {
 			// Resend a transfer request that was already accepted, in case the coordinators have
-			// lost their record of it. An error is ignored, because the loop sends the request
-			// again within an hour.
-			_, _ = ask(ctx, &choirv1.SucceedRequest{Record: h.Claim, Key: h.Key})
+			// lost their record of it.
+			_, err := ask(ctx, &choirv1.SucceedRequest{Record: h.Claim, Key: h.Key})
+			if !IsDefinitive(err) {
+				again = time.After(wait)
+			}
 		}
 		select {
 		case <-ctx.Done():
