@@ -100,6 +100,8 @@ func (c *Coordinator) outlooks(ctx context.Context, s *state.State) map[string]r
 	for name, j := range s.Jobs {
 		if j.State == state.JobRunning && !j.IsQuery() {
 			all[name] = c.rounds.Outlook(ctx, s, j)
+		} else if j.State == state.JobPaused && len(j.Fixed) > 0 {
+			all[name] = rounds.Outlook{Membership: c.rounds.Outlook(ctx, s, j).Membership}
 		}
 	}
 	return all

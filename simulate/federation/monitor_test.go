@@ -148,7 +148,7 @@ func TestARunWaitsForItsFixedSet(t *testing.T) {
 		before := s.rests()
 		s.StopNode(far)
 		time.Sleep(3 * updatedEvery)
-		s.wantAlert(overview.Stalled, "could release nothing", far)
+		s.wantAlert(overview.Stalled, "cannot publish a release", far)
 		if j := s.untilReason(0, far); len(j.Rounds) != len(before.Rounds) || j.FailedRuns > 0 {
 			s.t.Fatal(describe(j))
 		}

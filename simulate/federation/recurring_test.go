@@ -84,7 +84,7 @@ func TestGuardARecurringJobWaitsForARegrouping(t *testing.T) {
 		}
 		s.untilReason(3*time.Minute, "could release nothing")
 		time.Sleep(6 * time.Minute) // an unmasked job would have stopped waiting for them by now
-		held := s.untilReason(time.Second, gone[0], gone[1], "choir job regroup job")
+		held := s.untilReason(time.Second, gone[0], gone[1], "choir job regroup --all")
 		if held.Round != before.Round {
 			s.t.Errorf("round %d, want %d", held.Round, before.Round)
 		}

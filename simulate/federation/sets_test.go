@@ -43,8 +43,7 @@ func TestGuardADropOutCostsOnlyItsSetsEvaluation(t *testing.T) {
 	})
 }
 
-// Four nodes form one fixed set. When one of them is missing, the job keeps training and does not
-// mistake the missing metrics for a lack of improvement. It holds back its release until a person
+// Four nodes form one fixed set. When one of them is missing, the job stops training until a person
 // regroups it.
 func TestGuardAJobNeverRegroupsItself(t *testing.T) {
 	tier.Long.Require(t)
@@ -52,15 +51,15 @@ func TestGuardAJobNeverRegroupsItself(t *testing.T) {
 		s.stopAt(moment{far, "job", 2, "input"}, false)
 		s.submitMasked("job", 5, stoppingEarly)
 		s.until("the job waits", 10*time.Minute,
-			func() bool { return strings.Contains(s.job("job").Reason, "choir job regroup job") })
+			func() bool { return strings.Contains(s.job("job").Reason, "choir job regroup --all") })
 		time.Sleep(time.Minute)
 		job := s.job("job")
 		for _, text := range []string{job.Reason, strings.Join(job.Notes, "\n")} {
-			if !strings.Contains(text, far) || !strings.Contains(text, "choir job regroup job") {
+			if !strings.Contains(text, far) || !strings.Contains(text, "choir job regroup --all") {
 				s.t.Errorf("the status says %q", text)
 			}
 		}
-		if got, want := s.evaluated(), "4:0 4:80 3:0 3:0 3:0 3:0"; got != want {
+		if got, want := s.evaluated(), "4:0 4:80 3:0"; got != want {
 			s.t.Errorf("updates and rows %s, want %s\n%s", got, want, describe(job))
 		}
 		s.restart(NodeName(1), false, 0)

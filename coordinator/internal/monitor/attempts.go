@@ -52,7 +52,7 @@ func peersHint(j *state.Job) string {
 		return ""
 	}
 	return "; owners who pin peers should check their peers files against the output of choir node " +
-		"fingerprint on each peer, because a node that has moved has a new fingerprint"
+		"fingerprint on each peer, because a restored node has a new fingerprint"
 }
 
 // lacksFirstEvaluation describes a job that repeats its run because too few nodes evaluated its

@@ -19,35 +19,31 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 	for _, d := range o.Excluded {
 		i, ok := slices.BinarySearchFunc(a.Nodes, d.Node,
 			func(n Node, name string) int { return strings.Compare(n.Name, name) })
-		if !ok {
+		if !ok || a.offlineFor(a.Nodes[i]) > weekend {
 			continue
 		}
 		one := nodeProblem{kind: overview.Excluded, model: model, job: j.Name,
-			text: "excluded from job " + j.Name,
+			text: "excluded from ",
 			fix: "run choir node status on the node to see the cause. If the job needs a new or changed " +
 				"table, run choir data schema --accept there. If the table has no rows, import some (choir " +
 				"data import FILE). To continue without the node, run choir cluster revoke NODE"}
 		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
-			one.text += ": " + reasonpb.Of(d).String()
+			one.reason = ": " + reasonpb.Of(d).String()
 		}
 		found.add(a.Nodes[i], one)
 	}
 	a.addNodeProblems(found)
-	withoutSet := func(nodes []string, fix string) {
-		if len(nodes) > 0 {
-			a.add(&choirv1.Concern{Kind: overview.Excluded, Model: model, Job: j.Name,
-				Text: overview.Nodes(nodes) + ": not in any fixed set of job " + j.Name +
-					", so the job's evaluations, statistics, counts and trees do not include their rows",
-				Cure: fix}, nodes...)
-		}
+	if len(o.Exposed) == 0 {
+		return
 	}
-	withoutSet(o.WithoutSet, "run choir job regroup "+j.Name+
-		", which first explains what regrouping would reveal")
-	withoutSet(o.Exposed, fmt.Sprintf("add nodes until there are %d nodes that have never trained "+
+	fix := fmt.Sprintf("add nodes until there are %d nodes that have never trained "+
 		"without secure aggregation; those nodes can then form their own fixed set. The listed nodes "+
 		"cannot share a set with the other nodes, whose earlier unmasked reports would expose the "+
 		"listed nodes' data",
-		j.SmallestSet()))
+		j.SmallestSet())
+	a.addForJob(&choirv1.Concern{Kind: overview.Excluded, Model: model, Job: j.Name, Cure: fix,
+		Text: ", so evaluations, statistics, counts and trees do not include their rows"},
+		overview.Nodes(o.Exposed)+": not in any fixed set of ", o.Exposed...)
 }
 
 // checkNeverStarted raises an alert for offline nodes that have never trained, although they are

@@ -32,8 +32,8 @@ func (a *assessor) checkJob(j *state.Job) {
 		spec.Model = ""
 	}
 	add := func(kind, text, fix string, nodes ...string) {
-		a.add(&choirv1.Concern{Kind: kind, Model: spec.Model, Job: j.Name,
-			Text: "job " + j.Name + " " + text, Cure: fix}, nodes...)
+		a.addForJob(&choirv1.Concern{Kind: kind, Model: spec.Model, Job: j.Name,
+			Text: " " + text, Cure: fix}, "", nodes...)
 	}
 	if j.State == state.JobFailed || j.State == state.JobFinished && spec.EveryMs > 0 {
 		if j.Halted == "" && !a.isSuperseded(j, spec.Model) {
@@ -69,6 +69,7 @@ func (a *assessor) checkJob(j *state.Job) {
 			"run choir job stop "+j.Name+", then submit a job with secure aggregation")
 	case unapproved != "":
 		add(overview.Approval, unapproved, approve)
+	case a.lacksSets(j): // the cases below would report its symptoms
 	case j.Ending.Failed >= minFailedRuns,
 		j.Ending.Failed > 0 && a.isRunDue(j) && j.Wakes-j.Ending.Time > quickRetry.Milliseconds():
 		failed := "has failed its last run"

@@ -46,6 +46,7 @@ type Facts struct {
 	// Assessments caches the analysis of live metrics from one call to Assess to the next.
 	Assessments *Assessments
 	// Outlooks describes when each running job trains next and what blocks it, keyed by job name.
+	// It also has the Membership of paused jobs.
 	Outlooks map[string]rounds.Outlook
 	// WhyWaits describes what a running job is waiting for. It may query other coordinators.
 	WhyWaits func(*state.Job) string
@@ -66,19 +67,21 @@ type Node struct {
 type Report struct {
 	Overview *choirv1.Overview
 	nodes    []Node
-	findings []finding
+	findings []*finding
 }
 
 // finding is an alert together with the full, sorted list of affected nodes.
 type finding struct {
 	*choirv1.Concern
-	nodes []string
+	nodes   []string
+	pattern [2]string // the text before and after the jobs' names; see addForJob
+	ofSets  bool      // raised by checkMembership
 }
 
 // assessor holds the working state of one call to Assess: its inputs and the alerts raised so far.
 type assessor struct {
 	Facts
-	findings  []finding
+	findings  []*finding
 	views     map[string]*modelView // by model name
 	protected map[release]bool      // cached results of isProtected
 }
@@ -103,11 +106,13 @@ func Assess(facts Facts) *Report {
 	a.checkColumns()
 	a.checkNodes()
 	a.checkNeverStarted()
+	out.RegroupPlan = a.checkMembership()
 	for _, name := range a.State.ListedJobs() {
 		a.checkJob(a.State.Jobs[name])
 	}
+	a.mergeSymptoms()
 	slices.SortStableFunc(a.findings,
-		func(x, y finding) int { return overview.Compare(x.Concern, y.Concern) })
+		func(x, y *finding) int { return overview.Compare(x.Concern, y.Concern) })
 	for _, f := range a.findings {
 		out.Concerns = append(out.Concerns, f.Concern)
 	}
@@ -133,9 +138,14 @@ func (r *Report) Node(name string) (reported *choirv1.Condition, concerns []*cho
 }
 
 // add records an alert and the nodes that it affects, which must be sorted.
-func (a *assessor) add(c *choirv1.Concern, nodes ...string) {
+func (a *assessor) add(c *choirv1.Concern, nodes ...string) *finding {
 	c.Nodes, c.NodeCount = slices.Clone(nodes[:min(len(nodes), maxNamedNodes)]), uint32(len(nodes))
-	a.findings = append(a.findings, finding{c, nodes})
+	if c.Job != "" && c.Jobs == nil {
+		c.Jobs = []string{c.Job}
+	}
+	f := &finding{Concern: c, nodes: nodes}
+	a.findings = append(a.findings, f)
+	return f
 }
 
 // since returns the time since a Unix time in milliseconds.

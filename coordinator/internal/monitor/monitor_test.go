@@ -370,8 +370,8 @@ func TestAlerts(t *testing.T) {
 		"warning excluded: node n0: not running, and has missed every training round": func(w *world) {
 			w.neverStart(time.Hour)
 		},
-		"warning excluded: node n5: not in any fixed set of job daily*regroup daily": func(w *world) {
-			w.Outlooks["daily"] = rounds.Outlook{WithoutSet: []string{"n5"}}
+		"warning excluded: node n5: not in any fixed set*job daily*regroup --all": func(w *world) {
+			w.Outlooks["daily"] = rounds.Outlook{Membership: rounds.Membership{Joins: []string{"n5"}}}
 		},
 		"warning stalled: *needs 3 nodes, but only 1 can participate; missing: " +
 			"2 nodes (n0, n1)": (*world).lack,

@@ -37,6 +37,7 @@ type nodeProblem struct {
 	// `text` describes the problem; the alert shows it after the names of the affected nodes. `fix`
 	// describes how to solve the problem.
 	text, fix string
+	reason    string // why the node is excluded from the job; it follows the job's name
 	// `worse` is true if the node has rejected a new release for performing worse than its current
 	// one.
 	worse bool
@@ -202,7 +203,8 @@ func (a *assessor) checkRollout(n Node, notRejectedByAll map[string]bool, found 
 // share one summary alert.
 func (a *assessor) addNodeProblems(found nodeProblems) {
 	byCount := slices.SortedFunc(maps.Keys(found), func(x, y nodeProblem) int {
-		return cmp.Or(cmp.Compare(len(found[y]), len(found[x])), cmp.Compare(x.text, y.text))
+		return cmp.Or(cmp.Compare(len(found[y]), len(found[x])), cmp.Compare(x.text, y.text),
+			cmp.Compare(x.reason, y.reason))
 	})
 	reported, others := map[string]int{}, map[string][]string{}
 	for _, t := range byCount {
@@ -211,8 +213,15 @@ func (a *assessor) addNodeProblems(found nodeProblems) {
 			others[t.kind] = append(others[t.kind], found[t]...)
 			continue
 		}
-		a.add(&choirv1.Concern{Kind: t.kind, Critical: t.kind == overview.Fork, Model: t.model,
-			Job: t.job, Text: overview.Nodes(found[t]) + ": " + t.text, Cure: t.fix}, found[t]...)
+		c := &choirv1.Concern{Kind: t.kind, Critical: t.kind == overview.Fork, Model: t.model,
+			Job: t.job, Text: overview.Nodes(found[t]) + ": " + t.text, Cure: t.fix}
+		if t.kind == overview.Excluded && t.job != "" {
+			before := c.Text
+			c.Text = t.reason
+			a.addForJob(c, before, found[t]...)
+		} else {
+			a.add(c, found[t]...)
+		}
 	}
 	for kind, nodes := range others {
 		nodes = sortedSet(nodes)

@@ -39,9 +39,6 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 		return &stall{text: o.Devices, fix: fixForDevices(j)}
 	case o.NoSet != "":
 		return &stall{text: "cannot publish a release: " + o.NoSet, fix: rounds.FixForNoSet}
-	case a.State.WhySetsUnfit(j) != "":
-		return &stall{text: "cannot start a round: " + a.State.WhySetsUnfit(j),
-			fix: "run choir job regroup " + j.Name + ", which first explains what regrouping would reveal"}
 	// A spent privacy budget stalls only a recurring job, which waits until budget is available
 	// again. Any other job ends instead.
 	case o.Budget != "" && j.MustSpec().EveryMs > 0:
@@ -50,14 +47,6 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 				"days, or run choir job stop " + j.Name}
 	case j.Wakes == 0 && o.Parties > 0:
 		return cmp.Or(a.tooFewParties(j), a.tooFewNodes(j))
-	case len(o.MissingMembers) > 0 && a.isRunDue(j):
-		return a.unlessStarting(&stall{nodes: o.MissingMembers,
-			text: "does not start a run, which could release nothing: its fixed sets are missing " +
-				overview.Nodes(o.MissingMembers),
-			fix: cmp.Or(a.fixForRevoked(j),
-				"start the missing nodes, and the run starts automatically; if they are already "+
-					"running, run choir job show "+j.Name+" to see why they do not participate; if they "+
-					"are gone permanently, see choir job regroup "+j.Name)})
 	case j.Wakes == 0:
 		return cmp.Or(a.tooFewNodes(j), keepsAbandoning(j), a.lacksFirstEvaluation(j))
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
@@ -94,17 +83,6 @@ func fixForDevices(j *state.Job) string {
 	}
 	return enrol + "; or run choir job stop " + j.Name + ", and submit a job with a lower " +
 		"minimum_cohort or minimum_validation_rows"
-}
-
-// fixForRevoked returns the fix for fixed sets that have revoked members, or "" if they have none.
-func (a *assessor) fixForRevoked(j *state.Job) string {
-	revoked := j.Missing(func(node string) bool { return !a.State.Nodes[node].Revoked })
-	if len(revoked) == 0 {
-		return ""
-	}
-	return "run choir job regroup " + j.Name + ", which first explains what regrouping would " +
-		"reveal; revoked or moved nodes (" + overview.Names(revoked) + ") cannot return. If other " +
-		"nodes are missing too, start them before you regroup"
 }
 
 // tooFewParties describes why a job's first round still waits for its parties. It returns nil if
@@ -146,14 +124,7 @@ func (a *assessor) tooFewNodes(j *state.Job) *stall {
 		format.Count(o.Needed, "node"), o.Available)
 	fix := "start the missing nodes; if they are already running, run choir job show " + j.Name +
 		" to see why they do not participate"
-	switch {
-	case o.WholeSets:
-		text = fmt.Sprintf("cannot publish a release: it needs %d nodes in complete fixed sets, "+
-			"but has %d",
-			o.Needed, o.Available)
-		fix = cmp.Or(a.fixForRevoked(j),
-			fix+"; if they are gone permanently, see choir job regroup "+j.Name)
-	case o.Available+len(o.Missing) < o.Needed:
+	if o.Available+len(o.Missing) < o.Needed {
 		fix = "enrol more nodes that are eligible for the job"
 		if !j.Declared().Masks.On || o.Needed > j.SmallestSet() {
 			fix += "; or run choir job stop " + j.Name + ", and submit a job with a lower minimum_cohort"

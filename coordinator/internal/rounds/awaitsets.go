@@ -30,7 +30,40 @@ func (rs *Rounds) WhyAwaitsSets(ctx context.Context, s *state.State, j *state.Jo
 		return nil
 	}
 	return reasons.New(reasons.AwaitsNodes, fmt.Sprintf("a run could release nothing, because the "+
-		"job's fixed sets are missing %s; %s", firstNames(missing), regroupFix(j)))
+		"job's fixed sets are missing %s; %s", firstNames(missing), fixForMissing(s, j, missing)))
+}
+
+// awaitsEvaluations reports whether a run must pause because none of its fixed sets is complete.
+// It could then neither stop early nor release its model. `available` must be sorted.
+func awaitsEvaluations(s *state.State, j *state.Job, available []string) bool {
+	if len(j.Fixed) == 0 || !j.Declared().NodesEvaluate {
+		return false
+	}
+	spec := j.MustSpec()
+	return (jobspec.Publishes(spec) || spec.Patience > 0) && countEvaluators(s, j, available) == 0
+}
+
+// countEvaluators counts the available nodes that are in a complete fixed set, or can form one.
+func countEvaluators(s *state.State, j *state.Job, available []string) int {
+	barred := s.Successors(j)
+	return countInWhole(j.Fixed, j.SmallestSet(), available,
+		func(node string) bool { return !barred[node] })
+}
+
+// lacksSets reports whether too few fixed sets are complete for a job's next round or release, even
+// if it can still train.
+func lacksSets(s *state.State, j *state.Job, available []string) bool {
+	if j.Wakes > 0 {
+		return len(missingForRelease(s, j, available)) > 0
+	}
+	spec := j.MustSpec()
+	if _, _, more := j.Next(spec); !more && j.Active() == nil {
+		return false
+	}
+	needsSets := j.Active() == nil && len(nextWholeSets(j)) > 0 ||
+		j.Declared().NodesEvaluate && jobspec.Publishes(spec)
+	return needsSets && countEvaluators(s, j, available) < int(spec.MinimumCohort) ||
+		awaitsEvaluations(s, j, available)
 }
 
 // missingForRelease returns the absent members of a job's fixed sets if a run with the available
@@ -40,9 +73,7 @@ func missingForRelease(s *state.State, j *state.Job, available []string) []strin
 	if len(j.Fixed) == 0 || !j.Declared().NodesEvaluate || !jobspec.Publishes(spec) {
 		return nil
 	}
-	there, barred := setOf(available), s.Successors(j)
-	whole := countInWhole(j.Fixed, j.SmallestSet(), available,
-		func(node string) bool { return !barred[node] })
+	there, whole := setOf(available), countEvaluators(s, j, available)
 	if whole >= int(spec.MinimumCohort) && !setsBlockQuorum(s, j, there) {
 		return nil
 	}

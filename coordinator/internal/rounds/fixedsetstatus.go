@@ -2,6 +2,7 @@ package rounds
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"choir.example/coordinator/internal/presence"
@@ -49,7 +50,7 @@ func (u *unmasking) whyUnevaluated(
 	switch {
 	case len(missing) > 0:
 		return fmt.Sprintf("the job's fixed sets are missing %s; %s",
-			firstNames(missing), regroupFix(j)), true
+			firstNames(missing), fixForMissing(u.Replica.State(), j, missing)), true
 	case len(without) > 0:
 		return fmt.Sprintf("a fixed set needs an evaluation from every member, but %s sent no "+
 			"evaluation; import validation rows on those nodes, or upgrade them if they run an older "+
@@ -65,8 +66,10 @@ func (u *unmasking) whyUnevaluated(
 		false
 }
 
-func regroupFix(j *state.Job) string {
-	return "start these nodes or, if they are permanently gone, see choir job regroup " + j.Name
+// fixForMissing returns the advice for a job whose fixed sets lack the given members.
+func fixForMissing(s *state.State, j *state.Job, missing []string) string {
+	absent := setOf(missing)
+	return membershipOf(s, j, func(node string) bool { return !absent[node] }).Fix()
 }
 
 // WithoutSet returns notes for a job's status about online nodes that cannot join a fixed set until
@@ -78,7 +81,10 @@ func WithoutSet(
 	newcomers, moved, exposed := withoutSet(s, j, all, leftOut)
 	const note = "no fixed set contains %s, so evaluations, statistics, counts and trees do not " +
 		"include their rows; %s"
-	regroup := " choir job regroup " + j.Name
+	regroup := " " + regroupAll
+	if j.Ended() {
+		regroup = " choir job regroup " + j.Name
+	}
 	if len(moved) > 0 {
 		notes = append(notes,
 			fmt.Sprintf(note, firstNames(moved), "these nodes replace former members of a fixed set; to "+
@@ -122,7 +128,15 @@ func withoutSet(
 	for _, l := range leftOut {
 		known[l.Node] = true
 	}
-	newcomers, moved = partition(slices.DeleteFunc(s.Eligible(j.MustSpec()), func(node string) bool {
+	spec := j.MustSpec()
+	// A regrouped job forms its table's unchanged sets again when their members are online.
+	for _, set := range s.Tables[j.Table].SetsFor(j) {
+		if !slices.ContainsFunc(set,
+			func(n string) bool { return known[n] || successors[n] || !s.Nodes[n].May(spec) }) {
+			maps.Copy(known, setOf(set))
+		}
+	}
+	newcomers, moved = partition(slices.DeleteFunc(s.Eligible(spec), func(node string) bool {
 		return known[node] || !all.Present(node)
 	}), func(node string) bool { return successors[node] })
 	isHidden := func(node string) bool { return !plain[node] }

@@ -46,6 +46,7 @@ type selection struct {
 	// `preparing` counts the online nodes that are still fetching the job's text encoder or
 	// encoding their texts. `ready` counts the nodes that could be invited.
 	preparing, ready int
+	unevaluated      bool // see awaitsEvaluations
 }
 
 // enough reports whether enough nodes are available to open a round. It requires at least n.need
@@ -53,7 +54,7 @@ type selection struct {
 // met or the job's wait time is over. `waited` is how long the round has waited for nodes so far.
 func (n *selection) enough(job *choirv1.JobSpec, waited time.Duration) bool {
 	full := job.Goal > 0 && len(n.free) >= int(job.Goal)
-	return len(n.free) >= n.need &&
+	return len(n.free) >= n.need && !n.unevaluated &&
 		(full || n.coming == 0 || waited >= time.Duration(job.WaitMs)*time.Millisecond)
 }
 
@@ -88,7 +89,9 @@ func (rs *Rounds) selection(
 		}
 		switch {
 		case !all.Present(name):
-			if isExpectedSoon(last, name, known, waited) {
+			// A node that misses the first round after a regrouping may be left without a set.
+			regrouped := len(j.Fixed) == 0 && len(j.Former) > 0
+			if isExpectedSoon(last, name, known, waited) || regrouped && known {
 				out.coming++
 			}
 		// The node is still working on an earlier task of this job, so it cannot be invited yet.
@@ -117,11 +120,16 @@ func (rs *Rounds) selection(
 	// The last attempt may have failed only because some nodes were still preparing the job's text
 	// encoder. In that case, invite those nodes again even if enough others are available.
 	prepared := j.Forgiven+1 == key.Attempt && len(state.EncoderBlobs(job)) > 0
-	if (len(out.free) < out.need || whole < int(job.MinimumCohort) || prepared) &&
+	// An experiment fixes the nodes of each round, so waiting would not complete a set.
+	unevaluated := func() bool {
+		return rs.Config.Available == nil && awaitsEvaluations(s, j, out.free)
+	}
+	if (len(out.free) < out.need || whole < int(job.MinimumCohort) || prepared || unevaluated()) &&
 		waited >= retryDelay(j, key.Attempt-j.Past) {
 		out.free = append(out.free, again...)
 		slices.Sort(out.free)
 	}
+	out.unevaluated = unevaluated()
 	return out
 }
 

@@ -9,7 +9,6 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -26,9 +25,11 @@ type Outlook struct {
 	// with any reasons that they have given. Nodes that have spent their privacy budget are
 	// omitted, because stopping them is the purpose of the budget.
 	Excluded []*choirv1.NodeDecline
-	// WithoutSet lists the nodes that cannot join a fixed set until an operator runs `choir job
-	// regroup`. It omits the nodes that the Excluded field already lists.
-	WithoutSet []string
+	// Membership is zero if the job has no fixed sets, or is about to dissolve them. Its Joins omit
+	// the nodes in Excluded.
+	Membership Membership
+	// LacksSets is true if too few fixed sets are complete for the next round or release.
+	LacksSets bool
 	// Exposed lists the nodes that cannot safely join a fixed set, even after `choir job regroup`.
 	// Such a node would be in a set with nodes that have already sent their values unmasked.
 	// Subtracting those values from the set's sum would reveal the node's own values.
@@ -38,15 +39,8 @@ type Outlook struct {
 	// number that the round requires. Both are 0 if no round is pending, for example between the
 	// runs of a recurring job.
 	Available, Needed int
-	// WholeSets is true if the node count in the Available field includes only members of complete
-	// fixed sets. This is the case if the next round or the run's evaluation requires complete
-	// sets.
-	WholeSets bool
 	// Missing lists the nodes that the job may invite but that are offline or cannot participate.
 	Missing []string
-	// MissingMembers lists the absent members of an idle job's fixed sets, if a run could release
-	// nothing without them. See Rounds.WhyAwaitsSets.
-	MissingMembers []string
 	// Parties is the number of nodes that the job's first round waits for, or 0 after that round.
 	// Joined is the number of nodes that can participate.
 	Parties, Joined int
@@ -80,11 +74,19 @@ func (rs *Rounds) Outlook(ctx context.Context, s *state.State, j *state.Job) Out
 		Quorum: rs.WhyNoQuorum(ctx, s, j)}
 	newcomers, moved, exposed := withoutSet(s, j, all,
 		slices.Concat(o.Excluded, LeftOut(today, spec, all)))
-	o.WithoutSet, o.Exposed = slices.Sorted(slices.Values(slices.Concat(newcomers, moved))), exposed
+	o.Exposed = exposed
 	if j.Declared().NeedsSets() && len(j.Fixed) == 0 {
 		o.NoSet = whyNoSet(s, j, spec)
 	}
-	o.countNodes(today, j, all)
+	available := o.countNodes(today, j, all)
+	if len(j.Fixed) > 0 && j.Regroups == 0 {
+		there := setOf(available)
+		o.Membership = membershipOf(s, j, func(node string) bool { return there[node] })
+		o.Membership.Joins = slices.DeleteFunc(slices.Concat(newcomers, moved),
+			func(node string) bool { return slices.Contains(o.Membership.Replaced, node) })
+		slices.Sort(o.Membership.Joins)
+		o.LacksSets = lacksSets(s, j, available)
+	}
 	return o
 }
 
@@ -149,31 +151,21 @@ func (rs *Rounds) failing(
 	return failing
 }
 
-// countNodes sets the fields that count or list the nodes a job needs. A masked job needs complete
-// fixed sets to evaluate and release its model. countNodes therefore reports a shortage of complete
-// sets even if the job could train without them.
-func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses) {
+// countNodes sets the fields that count or list the nodes a job needs, and returns the available
+// nodes.
+func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses) []string {
 	spec := j.MustSpec()
 	_, _, more := j.Next(spec)
 	available, missing, seen := availableNodes(s, j, all)
 	o.Missing, o.Parties, o.Joined = missing, awaitedParties(j), len(available)
-	if j.Wakes > 0 {
-		o.MissingMembers = missingForRelease(s, j, available)
-	}
-	minCohort, barred := int(spec.MinimumCohort), s.Successors(j)
-	whole := countInWhole(j.Fixed, j.SmallestSet(), available,
-		func(n string) bool { return !barred[n] })
-	evaluates := j.Declared().NodesEvaluate && jobspec.Publishes(spec)
-	needsSets := len(j.Fixed) > 0 && (more && len(nextWholeSets(j)) > 0 ||
-		evaluates && (more || j.Active() != nil && j.Active().Number <= spec.Rounds))
+	minCohort := int(spec.MinimumCohort)
 	switch {
-	case needsSets && whole < minCohort:
-		o.Available, o.Needed, o.WholeSets = whole, minCohort, true
 	case more && spec.Goal == 0:
 		o.Available, o.Needed = len(available), max(minCohort, requiredPresent(spec, seen))
 	case more:
 		o.Available, o.Needed = len(available), minCohort
 	}
+	return available
 }
 
 // availableNodes splits a job's eligible nodes by whether they can participate, now or after a

@@ -33,8 +33,8 @@ func TestOutlookNamesExcludedNodes(t *testing.T) {
 		for _, d := range o.Excluded {
 			excluded = append(excluded, d.Node)
 		}
-		if !slices.Equal(excluded, []string{"a", "d"}) || !slices.Equal(o.WithoutSet, []string{"f"}) ||
-			o.Needed != 0 {
+		if !slices.Equal(excluded, []string{"a", "d"}) || o.Needed != 0 ||
+			!slices.Equal(o.Membership.Joins, []string{"f"}) {
 			t.Errorf("%+v", o)
 		}
 	})

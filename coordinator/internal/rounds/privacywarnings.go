@@ -65,7 +65,7 @@ func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (al
 
 func maskedJobWarnings(s *state.State, j *state.Job) []string {
 	if why := s.WhySetsUnfit(j); why != "" {
-		return []string{"the job cannot open a round: " + why + "; see choir job regroup " + j.Name}
+		return []string{"the job cannot open a round: " + why + "; " + fixForMissing(s, j, nil)}
 	}
 	if why := whyNoSet(s, j, j.MustSpec()); why != "" {
 		return []string{why + "; " + FixForNoSet}

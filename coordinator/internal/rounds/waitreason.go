@@ -207,7 +207,7 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 		return nil // the round opens at once, and then waits
 	}
 	if why := s.WhySetsUnfit(j); why != "" {
-		return reasons.Plain("cannot open a round: " + why + "; see choir job regroup " + j.Name)
+		return reasons.Plain("cannot open a round: " + why + "; " + fixForMissing(s, j, nil))
 	}
 	if spent != "" {
 		return reasons.New(reasons.AwaitsWindow, spent)
@@ -230,6 +230,10 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 		return all.Present(node) && !s.Nodes[node].Revoked && !barred[node] &&
 			exclusionReason(spec, all[node]) == nil && overBudget(s, spec, node) == ""
 	}
+	// A member that is busy with another job will be back shortly.
+	unable := func(node string) bool {
+		return !able(node) && !addCompetingJobs(s, j.Name, map[string]bool{}, worksFor(node))
+	}
 	var lack string
 	switch {
 	case a.preparing > 0:
@@ -240,7 +244,10 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	case len(nextWholeSets(j)) > 0 && countInWholeGroups(j, s.Eligible(spec), able) < minCohort:
 		lack = fmt.Sprintf("%s; the job's groups are fixed sets, which participate only if all their "+
 			"members are present; %s",
-			firstNames(j.Missing(able)), regroupFix(j))
+			firstNames(j.Missing(able)), membershipOf(s, j, able).Fix())
+	case awaitsEvaluations(s, j, slices.DeleteFunc(s.Eligible(spec), unable)):
+		lack = fmt.Sprintf("%s; no fixed set is complete, so further rounds could not be evaluated; %s",
+			firstNames(j.Missing(able)), membershipOf(s, j, able).Fix())
 	case a.present < minCohort:
 		lack = fmt.Sprintf("%s%s; the minimum cohort is %d", there, a.working(), minCohort)
 	case a.free < minCohort && a.reserved > 0:

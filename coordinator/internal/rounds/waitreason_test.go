@@ -113,7 +113,7 @@ func TestARunFromScratchThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
 			s.Nodes[name], present[name] = state.Node{}, presence.Status{Protocol: protocol.V4}
 		}
 		got := WaitReason(s, j, present).String()
-		if !strings.HasPrefix(got, "waits for nodes: a;") || !strings.HasSuffix(got, "regroup mine") {
+		if !strings.HasPrefix(got, "waits for nodes: a;") || !strings.HasSuffix(got, "regroup --all") {
 			t.Errorf("with %s: %q", nodes, got)
 		}
 	}

@@ -111,6 +111,14 @@ func Nodes(names []string) string {
 	return fmt.Sprintf("%d nodes (%s)", len(names), Names(names))
 }
 
+// Jobs formats a list of jobs for use in a sentence: "job a", or "jobs a, b". It names all of them.
+func Jobs(names []string) string {
+	if len(names) == 1 {
+		return "job " + names[0]
+	}
+	return "jobs " + strings.Join(names, ", ")
+}
+
 // FormatDuration formats a duration in a single unit, rounded down: 5 minutes, 30 hours, 4 days.
 func FormatDuration(d time.Duration) string {
 	switch d = max(d, 0); {

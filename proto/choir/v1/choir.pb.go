@@ -17,12 +17,11 @@
 package choirv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -20112,9 +20111,10 @@ type Overview struct {
 	Present  uint32                 `protobuf:"varint,6,opt,name=present,proto3" json:"present,omitempty"`
 	Resting  uint32                 `protobuf:"varint,7,opt,name=resting,proto3" json:"resting,omitempty"`
 	// Human-readable notes on what the coordinators cannot monitor, and why.
-	BlindSpots    []string `protobuf:"bytes,8,rep,name=blind_spots,json=blindSpots,proto3" json:"blind_spots,omitempty"`
-	Devices       uint32   `protobuf:"varint,230,opt,name=devices,proto3" json:"devices,omitempty"` // number of enrolled devices, which nodes excludes
-	DevicesOnline uint32   `protobuf:"varint,231,opt,name=devices_online,json=devicesOnline,proto3" json:"devices_online,omitempty"`
+	BlindSpots    []string     `protobuf:"bytes,8,rep,name=blind_spots,json=blindSpots,proto3" json:"blind_spots,omitempty"`
+	Devices       uint32       `protobuf:"varint,230,opt,name=devices,proto3" json:"devices,omitempty"` // number of enrolled devices, which nodes excludes
+	DevicesOnline uint32       `protobuf:"varint,231,opt,name=devices_online,json=devicesOnline,proto3" json:"devices_online,omitempty"`
+	RegroupPlan   *RegroupPlan `protobuf:"bytes,330,opt,name=regroup_plan,json=regroupPlan,proto3" json:"regroup_plan,omitempty"` // absent before protocol version 6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20219,6 +20219,143 @@ func (x *Overview) GetDevicesOnline() uint32 {
 	return 0
 }
 
+func (x *Overview) GetRegroupPlan() *RegroupPlan {
+	if x != nil {
+		return x.RegroupPlan
+	}
+	return nil
+}
+
+// RegroupPlan says what choir job regroup --all does.
+type RegroupPlan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jobs          []*RegroupJob          `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"` // sorted by name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegroupPlan) Reset() {
+	*x = RegroupPlan{}
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegroupPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegroupPlan) ProtoMessage() {}
+
+func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegroupPlan.ProtoReflect.Descriptor instead.
+func (*RegroupPlan) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+}
+
+func (x *RegroupPlan) GetJobs() []*RegroupJob {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
+}
+
+// RegroupJob describes a masked job whose fixed sets do not match the federation's nodes.
+type RegroupJob struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Name            string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Joins           []string               `protobuf:"bytes,2,rep,name=joins,proto3" json:"joins,omitempty"`   // nodes without a set
+	Leaves          []string               `protobuf:"bytes,3,rep,name=leaves,proto3" json:"leaves,omitempty"` // members that cannot return
+	Reason          string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Obstacle        string                 `protobuf:"bytes,5,opt,name=obstacle,proto3" json:"obstacle,omitempty"` // what to do first, or instead; empty if the job can be regrouped now
+	CancelsApproval bool                   `protobuf:"varint,6,opt,name=cancels_approval,json=cancelsApproval,proto3" json:"cancels_approval,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *RegroupJob) Reset() {
+	*x = RegroupJob{}
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegroupJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegroupJob) ProtoMessage() {}
+
+func (x *RegroupJob) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegroupJob.ProtoReflect.Descriptor instead.
+func (*RegroupJob) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+}
+
+func (x *RegroupJob) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RegroupJob) GetJoins() []string {
+	if x != nil {
+		return x.Joins
+	}
+	return nil
+}
+
+func (x *RegroupJob) GetLeaves() []string {
+	if x != nil {
+		return x.Leaves
+	}
+	return nil
+}
+
+func (x *RegroupJob) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RegroupJob) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *RegroupJob) GetCancelsApproval() bool {
+	if x != nil {
+		return x.CancelsApproval
+	}
+	return false
+}
+
 // ModelOverview summarises the newest release of a model, or the model's job if there is no release
 // yet.
 type ModelOverview struct {
@@ -20257,7 +20394,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20269,7 +20406,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20282,7 +20419,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -20451,7 +20588,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20463,7 +20600,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20476,7 +20613,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -20518,7 +20655,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20530,7 +20667,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20543,7 +20680,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -20578,13 +20715,14 @@ type Concern struct {
 	Job           string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`     // empty if the alert is not about a job
 	Nodes         []string               `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"` // the first 20 affected nodes, sorted by name
 	NodeCount     uint32                 `protobuf:"varint,8,opt,name=node_count,json=nodeCount,proto3" json:"node_count,omitempty"`
+	Jobs          []string               `protobuf:"bytes,330,rep,name=jobs,proto3" json:"jobs,omitempty"` // all affected jobs, sorted by name; job and model describe the first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20596,7 +20734,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20609,7 +20747,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *Concern) GetKind() string {
@@ -20666,6 +20804,13 @@ func (x *Concern) GetNodeCount() uint32 {
 		return x.NodeCount
 	}
 	return 0
+}
+
+func (x *Concern) GetJobs() []string {
+	if x != nil {
+		return x.Jobs
+	}
+	return nil
 }
 
 var File_choir_v1_choir_proto protoreflect.FileDescriptor
@@ -22347,7 +22492,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03how\x18\x03 \x01(\tR\x03how\x12\x18\n" +
 	"\apercent\x18\x04 \x01(\rR\apercent\x12\x10\n" +
 	"\x03day\x18\x05 \x01(\rR\x03day\"\x11\n" +
-	"\x0fOverviewRequest\"\xcb\x02\n" +
+	"\x0fOverviewRequest\"\x86\x03\n" +
 	"\bOverview\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12/\n" +
@@ -22359,7 +22504,18 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vblind_spots\x18\b \x03(\tR\n" +
 	"blindSpots\x12\x19\n" +
 	"\adevices\x18\xe6\x01 \x01(\rR\adevices\x12&\n" +
-	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\"\x8e\x06\n" +
+	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\x129\n" +
+	"\fregroup_plan\x18\xca\x02 \x01(\v2\x15.choir.v1.RegroupPlanR\vregroupPlan\"7\n" +
+	"\vRegroupPlan\x12(\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x14.choir.v1.RegroupJobR\x04jobs\"\xad\x01\n" +
+	"\n" +
+	"RegroupJob\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05joins\x18\x02 \x03(\tR\x05joins\x12\x16\n" +
+	"\x06leaves\x18\x03 \x03(\tR\x06leaves\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1a\n" +
+	"\bobstacle\x18\x05 \x01(\tR\bobstacle\x12)\n" +
+	"\x10cancels_approval\x18\x06 \x01(\bR\x0fcancelsApproval\"\x8e\x06\n" +
 	"\rModelOverview\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1f\n" +
@@ -22394,7 +22550,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\fReleasePoint\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12,\n" +
-	"\bpromised\x18\x03 \x01(\v2\x10.choir.v1.FigureR\bpromised\"\xbe\x01\n" +
+	"\bpromised\x18\x03 \x01(\v2\x10.choir.v1.FigureR\bpromised\"\xd3\x01\n" +
 	"\aConcern\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x12\n" +
@@ -22404,7 +22560,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03job\x18\x06 \x01(\tR\x03job\x12\x14\n" +
 	"\x05nodes\x18\a \x03(\tR\x05nodes\x12\x1d\n" +
 	"\n" +
-	"node_count\x18\b \x01(\rR\tnodeCount*q\n" +
+	"node_count\x18\b \x01(\rR\tnodeCount\x12\x13\n" +
+	"\x04jobs\x18\xca\x02 \x03(\tR\x04jobs*q\n" +
 	"\tRoundKind\x12\x1a\n" +
 	"\x16ROUND_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15ROUND_KIND_STATISTICS\x10\x01\x12\x14\n" +
@@ -22534,7 +22691,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 265)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 267)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -22794,16 +22951,18 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*DriftedColumn)(nil),             // 255: choir.v1.DriftedColumn
 	(*OverviewRequest)(nil),           // 256: choir.v1.OverviewRequest
 	(*Overview)(nil),                  // 257: choir.v1.Overview
-	(*ModelOverview)(nil),             // 258: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 259: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 260: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 261: choir.v1.Concern
-	nil,                               // 262: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 263: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 264: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 265: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 266: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 267: choir.v1.OrderStatus.SkippedEntry
+	(*RegroupPlan)(nil),               // 258: choir.v1.RegroupPlan
+	(*RegroupJob)(nil),                // 259: choir.v1.RegroupJob
+	(*ModelOverview)(nil),             // 260: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 261: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 262: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 263: choir.v1.Concern
+	nil,                               // 264: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 265: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 266: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 267: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 268: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 269: choir.v1.OrderStatus.SkippedEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	58,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -22816,7 +22975,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	172, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	262, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	264, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -22896,11 +23055,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	2,   // 87: choir.v1.StepTime.step:type_name -> choir.v1.Step
 	84,  // 88: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
 	85,  // 89: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	263, // 90: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	265, // 90: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	92,  // 91: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	264, // 92: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	266, // 92: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	97,  // 93: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	265, // 94: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	267, // 94: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	101, // 95: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	38,  // 96: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	99,  // 97: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -23018,7 +23177,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	168, // 209: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
 	172, // 210: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
 	34,  // 211: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	266, // 212: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	268, // 212: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
 	58,  // 213: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
 	180, // 214: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
 	239, // 215: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
@@ -23057,7 +23216,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	230, // 248: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
 	229, // 249: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
 	231, // 250: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	267, // 251: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	269, // 251: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
 	26,  // 252: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
 	235, // 253: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
 	232, // 254: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
@@ -23073,149 +23232,151 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	250, // 264: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
 	255, // 265: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
 	254, // 266: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	258, // 267: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	261, // 268: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	81,  // 269: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	81,  // 270: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	259, // 271: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	260, // 272: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	79,  // 273: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	81,  // 274: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	78,  // 275: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	81,  // 276: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 277: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 278: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 279: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 280: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 281: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	61,  // 282: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	64,  // 283: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	68,  // 284: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	71,  // 285: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	54,  // 286: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	88,  // 287: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	90,  // 288: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	93,  // 289: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	95,  // 290: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	102, // 291: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	104, // 292: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	106, // 293: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	109, // 294: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	113, // 295: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	117, // 296: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	119, // 297: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	121, // 298: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	111, // 299: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	123, // 300: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	125, // 301: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	134, // 302: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	136, // 303: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	140, // 304: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	140, // 305: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	71,  // 306: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	68,  // 307: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	146, // 308: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	149, // 309: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	127, // 310: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	129, // 311: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	236, // 312: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	133, // 313: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	132, // 314: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	131, // 315: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	69,  // 316: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	150, // 317: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	152, // 318: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	225, // 319: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	227, // 320: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	233, // 321: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 322: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 323: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 324: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 325: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	200, // 326: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 327: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	237, // 328: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 329: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 330: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 331: choir.v1.Successions.ListReplacements:input_type -> choir.v1.ReplacementsRequest
-	47,  // 332: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	154, // 333: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	69,  // 334: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	68,  // 335: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	156, // 336: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	162, // 337: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	164, // 338: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	56,  // 339: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	256, // 340: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 341: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 342: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 343: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 344: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 345: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	63,  // 346: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	65,  // 347: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	69,  // 348: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	72,  // 349: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	55,  // 350: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	89,  // 351: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	91,  // 352: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	94,  // 353: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	96,  // 354: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	103, // 355: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	105, // 356: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	107, // 357: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	110, // 358: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	114, // 359: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	118, // 360: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	120, // 361: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	122, // 362: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	112, // 363: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	124, // 364: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	126, // 365: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	135, // 366: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	137, // 367: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	141, // 368: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	141, // 369: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	72,  // 370: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	69,  // 371: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	147, // 372: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	69,  // 373: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	128, // 374: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	130, // 375: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	69,  // 376: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	72,  // 377: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	72,  // 378: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	137, // 379: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 380: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	151, // 381: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	153, // 382: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	226, // 383: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	228, // 384: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	234, // 385: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 386: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 387: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 388: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 389: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	201, // 390: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 391: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	238, // 392: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 393: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 394: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 395: choir.v1.Successions.ListReplacements:output_type -> choir.v1.ReplacementsReply
-	48,  // 396: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	155, // 397: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	70,  // 398: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	69,  // 399: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	158, // 400: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	163, // 401: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	165, // 402: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	57,  // 403: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	257, // 404: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	341, // [341:405] is the sub-list for method output_type
-	277, // [277:341] is the sub-list for method input_type
-	277, // [277:277] is the sub-list for extension type_name
-	277, // [277:277] is the sub-list for extension extendee
-	0,   // [0:277] is the sub-list for field type_name
+	260, // 267: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	263, // 268: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	258, // 269: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	259, // 270: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	81,  // 271: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	81,  // 272: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	261, // 273: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	262, // 274: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	79,  // 275: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	81,  // 276: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	78,  // 277: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	81,  // 278: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 279: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 280: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 281: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 282: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 283: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	61,  // 284: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	64,  // 285: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	68,  // 286: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	71,  // 287: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	54,  // 288: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	88,  // 289: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	90,  // 290: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	93,  // 291: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	95,  // 292: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	102, // 293: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	104, // 294: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	106, // 295: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	109, // 296: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	113, // 297: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	117, // 298: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	119, // 299: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	121, // 300: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	111, // 301: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	123, // 302: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	125, // 303: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	134, // 304: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	136, // 305: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	140, // 306: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	140, // 307: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	71,  // 308: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	68,  // 309: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	146, // 310: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	149, // 311: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	127, // 312: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	129, // 313: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	236, // 314: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	133, // 315: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	132, // 316: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	131, // 317: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	69,  // 318: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	150, // 319: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	152, // 320: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	225, // 321: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	227, // 322: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	233, // 323: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 324: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 325: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 326: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 327: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	200, // 328: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 329: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	237, // 330: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 331: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 332: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 333: choir.v1.Successions.ListReplacements:input_type -> choir.v1.ReplacementsRequest
+	47,  // 334: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	154, // 335: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	69,  // 336: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	68,  // 337: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	156, // 338: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	162, // 339: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	164, // 340: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	56,  // 341: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	256, // 342: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 343: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 344: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 345: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 346: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 347: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	63,  // 348: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	65,  // 349: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	69,  // 350: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	72,  // 351: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	55,  // 352: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	89,  // 353: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	91,  // 354: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	94,  // 355: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	96,  // 356: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	103, // 357: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	105, // 358: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	107, // 359: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	110, // 360: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	114, // 361: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	118, // 362: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	120, // 363: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	122, // 364: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	112, // 365: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	124, // 366: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	126, // 367: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	135, // 368: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	137, // 369: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	141, // 370: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	141, // 371: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	72,  // 372: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	69,  // 373: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	147, // 374: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	69,  // 375: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	128, // 376: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	130, // 377: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	69,  // 378: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	72,  // 379: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	72,  // 380: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	137, // 381: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 382: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	151, // 383: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	153, // 384: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	226, // 385: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	228, // 386: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	234, // 387: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 388: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 389: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 390: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 391: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	201, // 392: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 393: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	238, // 394: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 395: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 396: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 397: choir.v1.Successions.ListReplacements:output_type -> choir.v1.ReplacementsReply
+	48,  // 398: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	155, // 399: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	70,  // 400: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	69,  // 401: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	158, // 402: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	163, // 403: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	165, // 404: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	57,  // 405: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	257, // 406: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	343, // [343:407] is the sub-list for method output_type
+	279, // [279:343] is the sub-list for method input_type
+	279, // [279:279] is the sub-list for extension type_name
+	279, // [279:279] is the sub-list for extension extendee
+	0,   // [0:279] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -23297,7 +23458,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   265,
+			NumMessages:   267,
 			NumExtensions: 0,
 			NumServices:   21,
 		},

@@ -46,7 +46,7 @@ func TestStatusNamesWhatStallsAJob(t *testing.T) {
 		"too few nodes": {3, 2, "", "cannot start a round", "stalled [shop-1 shop-2]"},
 		"too few to evaluate": {5, 3, "", "cannot publish a release",
 			"stalled [shop-1 shop-2 shop-3]"},
-		"no complete set": {4, 1, "privacy: {updates: masked}", "choir job regroup j",
+		"no complete set": {4, 1, "privacy: {updates: masked}", "choir job regroup --all",
 			"stalled [shop-1]"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -69,7 +69,7 @@ func TestStatusNamesWhatStallsAJob(t *testing.T) {
 	}
 }
 
-// All nodes lack a column that a job update adds. Removing the column again clears both alerts.
+// All nodes lack a column that a job update adds. Removing the column again clears the alert.
 func TestStatusNamesNodesThatDecline(t *testing.T) {
 	tier.Long.Require(t)
 	schema := yearSchema("car, van")
@@ -79,7 +79,7 @@ func TestStatusNamesNodesThatDecline(t *testing.T) {
 		s.update(wider, "24h")
 		s.choir(seal.RoleOperator, "job", "continue", "j")
 		settle()
-		s.wantAlerts("stalled [shop-1 shop-2]", "excluded [shop-1 shop-2]")
+		s.wantAlerts("stalled [shop-1 shop-2]")
 		s.says(s.choir(seal.RoleOperator, "status"), "tip")
 		s.update(schema, "24h")
 		settle()

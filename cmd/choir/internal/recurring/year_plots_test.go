@@ -131,12 +131,12 @@ func keepsSets(t *testing.T) {
 		s.closeShops(sets[0][0], sets[1][0])
 		s.sell("car", 12)
 		for day := range noticedAfter + 1 {
-			if n := s.pass(); n.Release > 0 || !strings.Contains(n.Reason, "choir job regroup j") {
+			if n := s.pass(); n.Release > 0 || !strings.Contains(n.Reason, "choir job regroup --all") {
 				s.t.Fatalf("day %d: release %d, want none and the command; the job says %q", day,
 					n.Release, n.Reason)
 			}
 		}
-		s.says(s.choir(seal.RoleOperator, "job", "show", "j"), "choir job regroup j")
+		s.says(s.choir(seal.RoleOperator, "job", "show", "j"), "choir job regroup --all")
 		s.choir(seal.RoleOperator, "job", "regroup", "j", "--yes")
 		time.Sleep(10 * time.Second) // so that the clock does not jump during an overdue run
 		if n := s.pass(); n.Release == 0 {

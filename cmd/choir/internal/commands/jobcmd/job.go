@@ -14,7 +14,7 @@ type Command struct {
 	Pause    pauseCommand    `cmd:"" help:"Pause a job after the current round."`
 	Resume   resumeCommand   `cmd:"" help:"Resume a paused job."`
 	Continue continueCommand `cmd:"" help:"Train more rounds, or start a recurring job's next run now."`
-	Regroup  regroupCommand  `cmd:"" help:"Assign the nodes of a masked job to new fixed sets. This can reveal data of individual nodes."`
+	Regroup  regroupCommand  `cmd:"" help:"Assign the nodes of masked jobs to new fixed sets. This can reveal data of individual nodes."`
 	Approve  approveCommand  `cmd:"" help:"Approve a job, as a privacy officer."`
 	Halt     haltCommand     `cmd:"" help:"Halt a job, as a privacy officer."`
 	Keep     keepCommand     `cmd:"" help:"Set how many past models a job keeps."`

@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
 	"choir.example/coordinator/state"
+	"choir.example/internal/usererr"
 )
 
 // regroupWarning describes the privacy cost of regrouping. The command always prints it, even with
@@ -21,28 +23,41 @@ Regrouping also cancels an officer's approval: a job that requires approval wait
 
 // regroupCommand implements `choir job regroup`.
 type regroupCommand struct {
-	jobNameFlags
-	Yes bool `help:"Do not ask for confirmation."`
+	client.ContextFlag
+	cli.OutputFlag
+	Name string `arg:"" optional:"" help:"The job's name." identifier:""`
+	All  bool   `help:"Regroup all running or paused jobs that need it."`
+	Yes  bool   `help:"Do not ask for confirmation."`
 }
 
 // Help returns the detailed text for --help.
 func (regroupCommand) Help() string {
 	return `A job with secure aggregation sums evaluations and statistics only over fixed sets of nodes. A set
-is counted only while all its members participate. Regroup the job if a member has moved or has left
-permanently. From the next round on, nodes in incomplete sets and nodes without a set form new sets
-or join a complete set. A job update that enables secure aggregation also waits for this command.
+is counted only while all its members participate. Use --all after a party has joined, has been
+revoked or was restored from a backup. From the next round on, nodes in incomplete sets and nodes
+without a set form new sets or join a complete set.
+
+--all skips a job, and exits with status 1, if a member is only offline or too few parties are left.
+Name a job to regroup it regardless, or to confirm an update that enables secure aggregation.
 
 ` + regroupWarning + `
 
-Example: choir job regroup purchase --yes`
+Example: choir job regroup --all`
 }
 
 // Run asks for confirmation, and then makes the job form new fixed sets of nodes in its next round.
 func (c *regroupCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.All == (c.Name != "") {
+		return usererr.Usage("expected either a job's name or --all",
+			"run choir job regroup --all to regroup the jobs that need it")
+	}
+	if c.All {
+		return c.regroupAll(ctx, t)
+	}
 	fmt.Fprintln(t.Err, regroupWarning)
 	if err := cli.Confirm(t, c.Yes, "regroup job "+c.Name+"?"); err != nil {
 		return err
 	}
-	return c.control(ctx, t, state.ActionRegroup, 0,
+	return jobNameFlags{c.ContextFlag, c.OutputFlag, c.Name}.control(ctx, t, state.ActionRegroup, 0,
 		"will form new fixed sets of nodes in its next round")
 }

@@ -75,6 +75,7 @@ type alertView struct {
 	Job       string   `json:"job,omitempty"`
 	Nodes     []string `json:"nodes"` // the first 20 affected nodes
 	NodeCount uint32   `json:"node_count"`
+	Jobs      []string `json:"jobs,omitempty"` // all affected jobs, including Job
 }
 
 func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
@@ -85,7 +86,7 @@ func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
 	}
 	for _, c := range o.Concerns {
 		v.Concerns = append(v.Concerns, alertView{c.Kind, c.Critical, c.Text, c.Cure, c.Model, c.Job,
-			append([]string{}, c.Nodes...), c.NodeCount})
+			append([]string{}, c.Nodes...), c.NodeCount, c.Jobs})
 	}
 	return v
 }

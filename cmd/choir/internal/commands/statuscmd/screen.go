@@ -98,7 +98,9 @@ func firstModels(o *choirv1.Overview) []*choirv1.ModelOverview {
 		return o.Models
 	}
 	rank := func(m *choirv1.ModelOverview) int {
-		at := slices.IndexFunc(o.Concerns, func(c *choirv1.Concern) bool { return c.Model == m.Model })
+		at := slices.IndexFunc(o.Concerns, func(c *choirv1.Concern) bool {
+			return c.Model == m.Model || slices.Contains(c.Jobs, m.Job)
+		})
 		if at < 0 {
 			return len(o.Concerns)
 		}

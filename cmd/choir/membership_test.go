@@ -1,0 +1,250 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
+	"choir.example/privacy/audit"
+)
+
+// chain is a federation with three recurring masked jobs. The jobs net and trees share a table.
+type chain struct {
+	*removal
+	parties map[string]*lifeShop
+}
+
+var chainJobs = []string{"baskets", "net", "trees"}
+
+const chainEvery = 5 * time.Minute
+
+func withChain(t *testing.T, parties int, story func(*chain)) {
+	tier.Long.Require(t)
+	t.Parallel()
+	moveShop(t, "", func(m *removal, n1 *lifeShop) {
+		c := &chain{m, map[string]*lifeShop{"n1": n1}}
+		c.write("sales.yaml", `{name: sales, unit: line, label: item, baskets: true, columns: [
+  {name: order, group: true}, {name: customer, owner: true, required: true},
+  {name: at, kind: time, required: true},
+  {name: history, kind: sequence, length: 6, max: 8, of: item, by: customer},
+  {name: item, kind: id, required: true, categories: [a, b, c, d, e, f, g, h]}]}`)
+		for i := range parties {
+			c.join(fmt.Sprint("n", i+1))
+		}
+		for i, keys := range []string{"schema: sales.yaml",
+			"schema: visits.yaml, architecture: {name: mlp, hidden: [2]}, rounds: 4, student_rows: 64",
+			"schema: visits.yaml, architecture: {name: trees, depth: 1}, rounds: 3"} {
+			c.write("job.yaml", "{name: %s, %s, every: %v, parties: %d, privacy: {updates: masked}}",
+				chainJobs[i], keys, chainEvery, parties)
+			c.choir("job submit ./job.yaml")
+		}
+		time.Sleep(time.Minute)
+		c.wantAlert("")
+		story(c)
+	})
+}
+
+func (c *chain) join(name string) {
+	if c.parties[name] == nil {
+		c.parties[name] = c.machine(name)
+	}
+	s := c.parties[name]
+	c.fill(s)
+	c.fillValidation(s)
+	text, rng := "order,customer,at,item\n", rand.New(rand.NewPCG(1, uint64(c.rows)))
+	for order := range 300 {
+		at := time.Now().Add(time.Duration(order-300) * time.Hour).Format(time.RFC3339)
+		first := 'a' + 2*rng.IntN(4)
+		for item := range 2 {
+			text += fmt.Sprintf("o%d,c%d,%s,%c\n", order, order%60, at, first+item)
+		}
+	}
+	c.write("sales.csv", "%s", text)
+	c.on(s, true, "rows added", "data import --schema ./sales.yaml ./sales.csv")
+}
+
+func (c *chain) leave(name string) {
+	c.parties[name].stop()
+	c.choir("cluster revoke %s --yes", name)
+}
+
+// wantAlert expects one alert for all jobs, or none if kind is empty. It ignores model quality.
+func (c *chain) wantAlert(kind string, texts ...string) {
+	type alert struct {
+		Kind, Text, Cure string
+		Jobs             []string
+	}
+	var status struct{ Concerns []alert }
+	c.must(json.Unmarshal([]byte(c.choir("status -o json")), &status))
+	got := slices.DeleteFunc(status.Concerns, func(a alert) bool { return a.Kind == "baseline" })
+	if kind == "" && len(got) == 0 {
+		return
+	}
+	if len(got) != 1 || got[0].Kind != kind || !slices.Equal(got[0].Jobs, chainJobs) {
+		c.failf(ruleWorks, "alerts %+v, want %q with %q", got, kind, texts)
+	}
+	c.says(got[0].Text+" → "+got[0].Cure, texts...)
+}
+
+// regroup runs the command, and checks how many regroupings it adds to the log.
+func (c *chain) regroup(succeeds bool, jobs int, texts ...string) {
+	count := func() int {
+		return len(slices.DeleteFunc(c.records(), func(r audit.Record) bool {
+			action, ok := r.(*audit.JobControlled)
+			return !ok || action.Action != audit.ActionRegroup
+		}))
+	}
+	before := count()
+	_, said, ok := c.command("job regroup --all --yes")
+	got := count() - before
+	if ok != succeeds || got != jobs || strings.Count(said, "cannot be undone") != min(jobs, 1) {
+		c.failf(ruleWorks, "success %v and %d regroupings, want %d:\n%s", ok, got, jobs, said)
+	}
+	c.says(said, texts...)
+}
+
+// wantRuns checks that every job releases a model that exactly these nodes evaluate, and that the
+// jobs on one table use the same sets. The jobs in `unchanged` may keep their release.
+func (c *chain) wantRuns(nodes string, unchanged ...string) {
+	before := len(c.records())
+	time.Sleep(chainEvery + 2*time.Minute)
+	cohorts, sets, released := map[string][]string{}, map[string][][]string{}, map[string]bool{}
+	for _, record := range c.records()[before:] {
+		switch r := record.(type) {
+		case *audit.RoundOpened:
+			cohorts[r.Job] = r.Cohort
+		case *audit.GroupsFixed:
+			if r.Whole && cohorts[r.Job] != nil {
+				sets[r.Job] = slices.SortedFunc(slices.Values(r.Members(cohorts[r.Job])), slices.Compare)
+			}
+		case *audit.Released:
+			released[r.Job] = true
+		}
+	}
+	for _, job := range chainJobs {
+		got := strings.Join(slices.Sorted(slices.Values(slices.Concat(sets[job]...))), " ")
+		done := released[job] || slices.Contains(unchanged, job)
+		if got != nodes || !done || fmt.Sprint(sets["net"]) != fmt.Sprint(sets["trees"]) {
+			c.failf(ruleWorks, "sets %v, releases %v:\n%s", sets, released, c.choir("job show %s", job))
+		}
+	}
+	c.wantAlert("")
+	c.regroup(true, 0, "no job needs regrouping")
+}
+
+func (c *chain) attempts() (n int) {
+	for _, r := range c.records() {
+		if _, ok := r.(*audit.RoundOpened); ok {
+			n++
+		}
+	}
+	return n
+}
+
+func TestMembershipAPartyJoins(t *testing.T) {
+	withChain(t, 6, func(c *chain) {
+		c.join("n7")
+		c.wantAlert("excluded", "node n7: not in any fixed set", "→ run choir job regroup --all")
+		c.choir("credential request officer --name eve --out ./eve.csr --context ./eve")
+		c.choir("credential create officer --request ./eve.csr --out ./eve.crt %s", lifeRoot)
+		c.choir("credential install ./eve.crt --context ./eve --from ./ops")
+		c.choir("job approve net --context ./eve")
+		c.regroup(true, 3, "jobs baskets, net, trees", "n7", "cancels the approval of job net;")
+		c.wantAlert("")
+		c.regroup(true, 0, "no job needs regrouping")
+		c.wantRuns("n1 n2 n3 n4 n5 n6 n7")
+	})
+}
+
+func TestMembershipOneOfFourLeaves(t *testing.T) {
+	withChain(t, 4, func(c *chain) {
+		c.leave("n4")
+		time.Sleep(chainEvery)
+		c.wantAlert("stalled", "node n4: left", "→ run choir job regroup --all")
+		c.choir("job regroup net --yes") // as if --all had been interrupted
+		c.regroup(true, 2, "jobs baskets, trees", "n4")
+		c.wantRuns("n1 n2 n3")
+	})
+}
+
+func TestMembershipOneOfThreeLeaves(t *testing.T) {
+	withChain(t, 3, func(c *chain) {
+		c.leave("n3")
+		time.Sleep(chainEvery)
+		c.wantAlert("stalled", "cannot help: invite another party")
+		c.says(c.choir("job show net"), "another party")
+		c.regroup(false, 0, "invite another party")
+		c.join("n4")
+		c.wantAlert("stalled", "n3", "n4", "→ run choir job regroup --all")
+		c.regroup(true, 3)
+		c.wantRuns("n1 n2 n4")
+	})
+}
+
+func TestMembershipOneLeavesAndOneIsRestored(t *testing.T) {
+	withChain(t, 4, func(c *chain) {
+		c.on(c.parties["n3"], true, "", "data backup ./backup")
+		c.parties["n3"].stop()
+		c.leave("n4")
+		c.on(c.machine("n5"), true, "", "data restore ./backup")
+		time.Sleep(chainEvery)
+		c.wantAlert("stalled", "n4", "n5", "→ run choir cluster revoke n3")
+		c.regroup(false, 0, "choir cluster revoke n3")
+		c.choir("cluster revoke n3 --yes")
+		c.regroup(true, 3, "(n3, n4): left", "n5")
+		c.wantRuns("n1 n2 n5")
+	})
+}
+
+// A paused job has missed the regrouping for one party when the next one joins.
+func TestMembershipAPausedJobCatchesUp(t *testing.T) {
+	withChain(t, 3, func(c *chain) {
+		c.choir("job pause trees")
+		c.join("n4")
+		c.choir("job regroup net --yes")
+		time.Sleep(chainEvery)
+		c.join("n5")
+		c.regroup(true, 4)
+		c.choir("job resume trees")
+		c.wantRuns("n1 n2 n3 n4 n5")
+	})
+}
+
+func TestMembershipAnAbsenceInMidRun(t *testing.T) {
+	withChain(t, 4, func(c *chain) {
+		counted := func() (n uint64) {
+			for _, p := range c.status(c.parties["n4"]).Jobs {
+				if p.Job == "net" {
+					n = uint64(p.Counted)
+				}
+			}
+			return n
+		}
+		c.parties["n4"].line.Set(slowline.Shape{Up: 256, Down: 1024, RoundTrip: time.Second})
+		for before := counted(); counted() == before; {
+			time.Sleep(200 * time.Millisecond)
+		}
+		c.parties["n4"].stop()
+		time.Sleep(2 * chainEvery)
+		c.says(c.choir("job show net"), "further rounds could not be evaluated")
+		c.wantAlert("stalled", "→ start n4")
+		c.regroup(false, 0, "start n4")
+		before := c.attempts()
+		c.shops = shops(c.parties["n1"], c.parties["n2"], c.parties["n3"])
+		c.skip(5)
+		time.Sleep(2 * time.Minute)
+		c.wantAlert("stalled", "→ start n4")
+		if got := c.attempts() - before; got > 0 {
+			c.failf(ruleWorks, "%d attempts during the absence", got)
+		}
+		c.parties["n4"].line.Set(slowline.Shape{})
+		c.switchOn(c.parties["n4"])
+		c.wantRuns("n1 n2 n3 n4", "baskets") // the same rows give the same model
+	})
+}
