@@ -3,6 +3,7 @@ package rounds
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/fedavg"
@@ -63,6 +64,43 @@ func TestAnOlderNodeWithoutASetNeedsAnUpgrade(t *testing.T) {
 			notes := WithoutSet(l.Replica.State(), &j, presence.Statuses{"d": {Protocol: speaks}}, nil)
 			if len(notes) != 1 || strings.Contains(notes[0], "upgrade") != want {
 				t.Errorf("protocol %d: %q", speaks, notes)
+			}
+		}
+	})
+}
+
+func TestTrainingWaitsOnlyIfNoSetIsComplete(t *testing.T) {
+	withLeader(t, "a b c d e f", func(t *testing.T, l *testLeader) {
+		spec := l.trainingJob(1, fedavg.Settings{Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}})
+		spec.MinimumCohort = 3
+		l.submit(spec)
+		for name, c := range map[string]struct {
+			online            string
+			stopsEarly        bool
+			experiment, waits bool
+		}{
+			"no complete set":    {"a b d e", true, false, true},
+			"one complete set":   {"a b c d", true, false, false},
+			"unused evaluations": {"a b d e", false, false, false},
+			"an experiment":      {"a b d e", true, true, false},
+		} {
+			j, all := *l.job(), presence.Statuses{}
+			j.Grouping, j.Fixed = 1, [][]string{{"a", "b", "c"}, {"d", "e", "f"}}
+			spec.Publish, spec.Patience, l.Config.Available = "none", 0, nil
+			if c.stopsEarly {
+				spec.Patience = 1
+			}
+			j.Spec, _ = proto.Marshal(spec)
+			for _, node := range strings.Fields(c.online) {
+				all[node] = presence.Status{Protocol: protocol.Current}
+			}
+			if c.experiment {
+				l.Config.Available = func(_ string, _ uint64, node string) bool { return all.Present(node) }
+			}
+			key, _, _ := j.Next(spec)
+			nodes := l.selection(l.Replica.State(), &j, spec, key, all, time.Hour)
+			if nodes.enough(spec, time.Hour) == c.waits {
+				t.Errorf("%s: %+v", name, nodes)
 			}
 		}
 	})
