@@ -33,14 +33,15 @@ func (rs *Rounds) WhyAwaitsSets(ctx context.Context, s *state.State, j *state.Jo
 		"job's fixed sets are missing %s; %s", firstNames(missing), fixForMissing(s, j, missing)))
 }
 
-// awaitsEvaluations reports whether a run must pause because none of its fixed sets is complete.
+// awaitsEvaluations reports whether a run must pause because too few fixed sets are complete.
 // It could then neither stop early nor release its model. `available` must be sorted.
 func awaitsEvaluations(s *state.State, j *state.Job, available []string) bool {
 	if len(j.Fixed) == 0 || !j.Declared().NodesEvaluate {
 		return false
 	}
 	spec := j.MustSpec()
-	return (jobspec.Publishes(spec) || spec.Patience > 0) && countEvaluators(s, j, available) == 0
+	return (jobspec.Publishes(spec) || spec.Patience > 0) &&
+		countEvaluators(s, j, available) < int(spec.MinimumCohort)
 }
 
 // countEvaluators counts the available nodes that are in a complete fixed set, or can form one.
@@ -60,8 +61,7 @@ func lacksSets(s *state.State, j *state.Job, available []string) bool {
 	if _, _, more := j.Next(spec); !more && j.Active() == nil {
 		return false
 	}
-	needsSets := j.Active() == nil && len(nextWholeSets(j)) > 0 ||
-		j.Declared().NodesEvaluate && jobspec.Publishes(spec)
+	needsSets := j.Active() == nil && len(nextWholeSets(j)) > 0
 	return needsSets && countEvaluators(s, j, available) < int(spec.MinimumCohort) ||
 		awaitsEvaluations(s, j, available)
 }

@@ -86,7 +86,7 @@ func (m Membership) Obstacle() string {
 		return m.noSet + "; " + FixForNoSet + "; " + then
 	case len(m.Absent) > 0:
 		start := "start " + firstNames(m.Absent) + " (if running, see choir node status there)"
-		revoke := "if permanently gone, run " + revokeCommand(m.Absent) + "; " +
+		revoke := "if permanently gone and not moving, run " + revokeCommand(m.Absent) + "; " +
 			invite(len(m.Absent)-m.spare) + then
 		if m.Changed() {
 			return "first " + start + " or, " + revoke

@@ -246,8 +246,8 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 			"members are present; %s",
 			firstNames(j.Missing(able)), membershipOf(s, j, able).Fix())
 	case awaitsEvaluations(s, j, slices.DeleteFunc(s.Eligible(spec), unable)):
-		lack = fmt.Sprintf("%s; no fixed set is complete, so further rounds could not be evaluated; %s",
-			firstNames(j.Missing(able)), membershipOf(s, j, able).Fix())
+		lack = fmt.Sprintf("%s; too few fixed sets are complete, so further rounds could not be "+
+			"evaluated; %s", firstNames(j.Missing(able)), membershipOf(s, j, able).Fix())
 	case a.present < minCohort:
 		lack = fmt.Sprintf("%s%s; the minimum cohort is %d", there, a.working(), minCohort)
 	case a.free < minCohort && a.reserved > 0:
