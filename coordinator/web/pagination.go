@@ -1,7 +1,6 @@
 package web
 
 import (
-	"fmt"
 	"net/http"
 	"strconv"
 )
@@ -28,7 +27,7 @@ func pageBy(r *http.Request, parameter string, rows uint64, length int) pager {
 		from = 0
 	}
 	p := pager{From: from, To: min(from+rows, n), Of: n}
-	link := func(from uint64) string { return fmt.Sprintf("?%s=%d", parameter, from) }
+	link := func(from uint64) string { return linkWith(r, parameter, from) }
 	if from > 0 {
 		p.Back = link(from - min(from, rows))
 	}
@@ -36,6 +35,14 @@ func pageBy(r *http.Request, parameter string, rows uint64, length int) pager {
 		p.On = link(p.To)
 	}
 	return p
+}
+
+// linkWith returns a link to the requested page with one parameter changed. It keeps the filters
+// and the positions in other lists.
+func linkWith(r *http.Request, parameter string, value uint64) string {
+	q := r.URL.Query()
+	q.Set(parameter, strconv.FormatUint(value, 10))
+	return "?" + q.Encode()
 }
 
 // pageSlice returns the rows of the page.

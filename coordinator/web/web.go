@@ -24,7 +24,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
-	"choir.example/internal/present/plot"
+	"choir.example/internal/present/theme"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -83,8 +83,8 @@ type Replica struct {
 //go:embed files
 var files embed.FS
 
-// contentSecurityPolicy allows only the console's own style sheet and icon.
-const contentSecurityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+// contentSecurityPolicy allows only the console's own style sheet, icon and forms.
+const contentSecurityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
 // errNotFound makes the handler render the "Not found" page.
 var errNotFound = errors.New("not found")
@@ -123,8 +123,8 @@ type console struct {
 func New(self string, source Source, log *slog.Logger) http.Handler {
 	c := &console{self: self, source: source, log: log, pages: map[string]*template.Template{},
 		icon: file("icon.svg")}
-	c.style = append(file("style.css"), plot.Style...)
-	layout := template.Must(template.New("layout.html").Funcs(templateFuncs).ParseFS(files,
+	c.style = []byte(theme.Style())
+	layout := template.Must(theme.New("layout.html").Funcs(templateFuncs).ParseFS(files,
 		"files/layout.html"))
 	for _, page := range []string{"overview", "cluster", "nodes", "node", "jobs", "job", "releases",
 		"release", "records", "record", "officer", "periods", "missing"} {

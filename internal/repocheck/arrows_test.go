@@ -28,6 +28,7 @@ var base = []string{
 	"internal/present/format",
 	"internal/present/names",
 	"internal/present/plot",
+	"internal/present/theme",
 	"internal/protocol",
 	"internal/reasons",
 	"internal/sortedmap",
