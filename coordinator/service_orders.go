@@ -149,7 +149,15 @@ func (c ordersService) Sync(
 			func(o audit.OrderState) bool { return o.Order.Action != audit.OrderRecall })
 	}
 	reply := &choirv1.SyncOrdersReply{News: orderSummary(own, who.Name, s.Speaks())}
+	for _, one := range s.Ledger.Successions {
+		if member && one.Node == who.Name {
+			reply.Predecessors = append(reply.Predecessors, one.From)
+		}
+	}
 	for _, o := range own {
+		if a := o.Answers[who.Name]; a.Outcome == audit.OutcomeInherited && a.Redone == 0 {
+			reply.Inherited = append(reply.Inherited, o.Order.Number)
+		}
 		_, known := slices.BinarySearch(req.Known, o.Order.Number)
 		if known || !o.Order.IsFor(who.Name) || len(reply.Orders) == maxOrdersPerReply {
 			continue

@@ -28,6 +28,7 @@ func (n *Node) alerts() []Alert {
 	if text := n.damage(); text != "" {
 		all = append(all, Alert{Code: overview.Damage, Text: text})
 	}
+	all = append(all, n.budget.restores.Alerts()...)
 	if _, low := n.freeDisk(); low {
 		all = append(all, alerts.LowDisk())
 	}

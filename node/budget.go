@@ -12,8 +12,10 @@ import (
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/moving"
+	"choir.example/node/internal/orders"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/policy"
+	"choir.example/node/internal/restores"
 	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/dp"
@@ -27,6 +29,7 @@ type Budget struct {
 	succession *budget.Succession
 	ledger     *budget.Ledger
 	policy     policy.Rules
+	restores   *restores.Tracker
 	// sendClaim asks the coordinators to record a budget transfer. It is nil if the Budget came
 	// from OpenBudget, because the node is then not running.
 	sendClaim budget.ClaimFunc
@@ -72,7 +75,11 @@ func OpenBudget(
 		return nil, err
 	}
 	l.HoldIfLost(id.Name, id.Public(), dp.DayOf(now()), outbox.HasSentNoised(cfg.Dir))
-	return newBudget(id, l, cfg.rules(), tables, now), nil
+	saved := &orders.Follower{}
+	if saved.Open(cfg.Dir, box) == nil { // a backup without receipts leaves more orders to repeat
+		tables.SetReceipts(saved.Receipts)
+	}
+	return newBudget(cfg, box, id, l, tables, now), nil
 }
 
 // Budget returns the node's privacy budget.
@@ -186,11 +193,13 @@ func (n *Node) sendClaim(
 }
 
 func newBudget(
-	id *identity.Identity, l *budget.Ledger, rules policy.Rules, tables *store.Tables,
+	cfg Config, box *seal.Box, id *identity.Identity, l *budget.Ledger, tables *store.Tables,
 	now func() time.Time,
 ) *Budget {
+	rules := cfg.rules()
 	s := &budget.Succession{Node: id.Name, Cluster: id.Root.Subject.CommonName, Key: id.Key,
 		Policy: rules.Protects(), Now: now, Wake: make(chan struct{}, 1), Read: l.Read, Change: l.Change}
 	tables.SetLedger(s)
-	return &Budget{succession: s, ledger: l, policy: rules}
+	return &Budget{succession: s, ledger: l, policy: rules,
+		restores: restores.New(cfg.Dir, box, tables, s)}
 }

@@ -86,6 +86,7 @@ func (n *Node) controlHandler() http.Handler {
 	mux.HandleFunc("GET /v1/status", jsonHandler(func(r *http.Request) (any, error) {
 		if r.URL.Query().Has("fresh") {
 			n.live.Hurry(r.Context())
+			_, _ = n.ReviewRestore(r.Context(), false) // after an error, the alert stays
 		}
 		return n.runningStatus()
 	}))

@@ -358,5 +358,5 @@ func (n *Node) handleRestore(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.tables.Restore(r.Context(), tableOf(r), file, o.Unlock)
+	return n.budget.Restore(r.Context(), tableOf(r), file, o.Unlock)
 }

@@ -132,6 +132,9 @@ func (n *Node) serveRetention(mux *http.ServeMux) {
 	handle("cancel", func(ctx context.Context, q erasureRequest) (any, error) {
 		return n.CancelErasures(ctx, q.Orders)
 	})
+	handle("review-restore", func(ctx context.Context, q erasureRequest) (any, error) {
+		return n.ReviewRestore(ctx, q.Confirm)
+	})
 	handle("expire",
 		func(ctx context.Context, q erasureRequest) (any, error) { return n.Expire(ctx, q.Confirm) })
 }

@@ -180,6 +180,9 @@ func TestLiveBasketsAreCountedOnce(t *testing.T) {
 				t.Fatalf("%+v: reported %v and %+v", step, c, s)
 			}
 		}
+		if trend := g.live.Reports()[0].Trend; len(trend) != 1 || trend[0].Served <= trend[0].Baseline {
+			t.Errorf("trend %+v", trend)
+		}
 		c, later := g.live.Condition("item"), g.live.Later("item")
 		if c.Values[1] <= c.BuyAgain[1] || c.BuyAgain[1] <= c.Popularity[1] ||
 			later.Baskets.All.Baskets != 110 || !strings.Contains(later.String(), "short histories:") ||

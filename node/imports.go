@@ -2,11 +2,42 @@ package node
 
 import (
 	"net/http"
+	"slices"
 	"time"
 
 	"choir.example/internal/data/importlog"
+	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
+
+// ImportEvent is an import, or a rejected file. Of the latter, only the hour and reason are known.
+type ImportEvent struct {
+	Table    string    `json:"table"`
+	Time     time.Time `json:"time"`
+	File     string    `json:"file,omitempty"`
+	Rows     int       `json:"rows"` // those that are still stored
+	Rejected string    `json:"rejected,omitempty"`
+}
+
+func recentImports(tables []*store.Store) (all []ImportEvent) {
+	for _, table := range tables {
+		name, log, imports := table.Schema().Name, table.ImportLog(), table.List()
+		slices.SortStableFunc(imports, func(a, b Import) int { return a.Time.Compare(b.Time) })
+		rejected := log.Refusal.At.Time().UTC()
+		for _, one := range imports[max(0, len(imports)-5):] {
+			all = append(all, ImportEvent{name, one.Time, one.File, one.Rows, ""})
+			if log.StillRefused() && one.Time.Truncate(time.Hour).Equal(rejected.Truncate(time.Hour)) {
+				rejected = one.Time // it followed this import
+			}
+		}
+		if log.Refusal.Kind != "" {
+			all = append(all, ImportEvent{Table: name, Time: rejected, Rejected: string(log.Refusal.Kind)})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b ImportEvent) int { return a.Time.Compare(b.Time) })
+	slices.Reverse(all)
+	return all
+}
 
 // tableConditions returns, for each table, when it last accepted rows and when it last rejected a
 // file. It does not access the disk. It omits tables that cannot be opened, because the node

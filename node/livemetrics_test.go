@@ -111,6 +111,9 @@ func TestLiveBaselineOfAWeeklySeries(t *testing.T) {
 			l.Verdict != scorecard.NotBetter || len(h.Known) != 70 || test.Naive[0].Seasonal != 9 {
 			t.Error(l, len(h.Known), test.Naive[0])
 		}
+		if trend := g.live.Reports()[0].Trend; len(trend) != 1 || math.Abs(trend[0].Baseline-1) > .01 {
+			t.Errorf("trend %+v", trend)
+		}
 	})
 }
 

@@ -28,6 +28,7 @@ import (
 	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/identity"
+	"choir.example/node/internal/jobterms"
 	"choir.example/node/internal/livemetrics"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/membership"
@@ -80,6 +81,7 @@ type Node struct {
 	outbox   *outbox.Outbox
 	sessions *masking.Sessions
 	worker   *worker.Worker
+	terms    jobterms.Log
 
 	// The fields in this group install releases and serve predictions.
 	server     *inference.Server // nil unless Config.HTTP or Config.InProcess is set

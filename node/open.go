@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"choir.example/internal/sealedfile"
 	"choir.example/internal/telemetry/scrape"
 	"choir.example/model"
 	"choir.example/node/inference"
@@ -113,6 +114,7 @@ func (n *Node) openOrders() error {
 		Roots: n.id.Roots.Lineage, Roster: n.id.Roster.Latest, Sync: n.client.SyncOrders,
 		Committed: n.witness.Verify, Handlers: map[string]orders.Handler{}}
 
+	n.tables.SetReceipts(n.orders.Receipts)
 	return n.orders.Open(n.cfg.Dir, n.box)
 }
 
@@ -140,7 +142,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 			return err
 		}
 	}
-	n.budget = newBudget(n.id, w.Ledger, w.Policy, n.tables, n.deps.Now)
+	n.budget = newBudget(n.cfg, n.box, n.id, w.Ledger, n.tables, n.deps.Now)
 	n.budget.sendClaim = n.sendClaim
 	w.StrategyState, err = training.OpenStrategyState(filepath.Join(n.cfg.Dir, "carry"),
 		dataKey.Sub("carry"))
@@ -226,6 +228,7 @@ func (n *Node) openReleases() {
 func (n *Node) connectWorker() {
 	n.schedule = &schedule.Schedule{Hours: n.cfg.Hours, OnlyOnPower: n.cfg.OnlyOnPower,
 		Now: n.deps.Now, Fork: n.witness.Fork, Damage: n.damageToTraining}
+	n.terms.File = sealedfile.In(n.cfg.Dir, "terms", n.box)
 	progress := &worker.Progress{}
 	fetcher := &blobs.Fetcher{Cache: n.cache, Client: n.client, Releases: n.releases,
 		Progress: progress, CheckSize: n.trainer.CheckFile, Log: n.deps.Log, KeepAll: n.env.keepAllBlobs}
@@ -236,7 +239,12 @@ func (n *Node) connectWorker() {
 		ErrorSharing: worker.ErrorSharing{Share: n.deps.Trainer.ShareErrors,
 			Allowed: n.mayReportDataMetrics},
 		Observe: worker.Observer{Holding: n.deps.Observe.Holding, Masked: n.deps.Observe.Masked,
-			Done: func(job *training.Spec) { n.evaluator.RememberJob(job.JobSpec, job.Declared) }},
+			Done: func(job *training.Spec) {
+				n.evaluator.RememberJob(job.JobSpec, job.Declared)
+				if n.env.durable && !n.cfg.Device {
+					n.terms.Note(job.JobSpec)
+				}
+			}},
 	}
 	n.sessions = masking.New(masking.Deps{
 		Key: n.id.Key, Rand: n.deps.Rand, Log: n.deps.Log, Records: n.trainer.Records,

@@ -221,6 +221,7 @@ func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.scrub(ctx) })
+	wg.Go(func() { n.restoreReviewer().Run(ctx) })
 	wg.Go(func() { n.trainer.Examples.Backlog.Run(ctx, n.schedule) })
 	if !n.cfg.Device {
 		paused := func() bool { return n.schedule.PauseReason() != "" }

@@ -11,6 +11,7 @@ import (
 	"choir.example/node/internal/columncheck"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/encodercache"
+	"choir.example/node/internal/jobterms"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/personalize"
 	"choir.example/node/internal/witness"
@@ -44,6 +45,10 @@ type Status struct {
 	// Rows is the number of rows in each split, summed over all tables.
 	Rows   map[store.Part]int `json:"rows"`
 	Tables []store.Table      `json:"tables"` // Tables describes the node's tables, sorted by name.
+	// Imports lists each table's last five imports and its last rejected file, newest first.
+	Imports []ImportEvent `json:"imports,omitempty"`
+	// Terms describes the jobs for which the node has worked.
+	Terms []jobterms.Terms `json:"terms,omitempty"`
 	// Expiry has an entry for each table that has a retention period. Expired rows are first hidden
 	// from use and later destroyed. The entry reports how many are still waiting to be destroyed,
 	// and why.
@@ -191,6 +196,7 @@ func (n *Node) Status() (*Status, error) {
 		s.Cuts = append(s.Cuts, limits.DescribeLimits(table, historyRows)...)
 		s.RowWarnings = append(s.RowWarnings, table.RowWarnings()...)
 	}
+	s.Imports, s.Terms = recentImports(tables), n.terms.All()
 	s.Texts = embedding.Statuses(tables)
 	s.Fit = n.trainer.Columns.Findings(context.Background())
 	waiting, err := n.outbox.Spool.Names()

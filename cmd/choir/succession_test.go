@@ -273,7 +273,7 @@ func TestRowsAfterARestoreHaveTheirOwnBudget(t *testing.T) {
 	})
 }
 
-func TestRowsThatWereNeverProtectedRestoreWithoutAWord(t *testing.T) {
+func TestRowsThatWereNeverProtectedRestoreWithoutABudget(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
@@ -281,7 +281,8 @@ func TestRowsThatWereNeverProtectedRestoreWithoutAWord(t *testing.T) {
 		n1.stop()
 		n2, n3 := m.machine("n2"), m.machine("n3")
 		n2.stop()
-		if _, messages, _ := m.command("data restore ./early --passphrase-file ./pass --config ./n2.yaml"); messages != "" {
+		_, messages, _ := m.command("data restore ./early --passphrase-file ./pass --config ./n2.yaml")
+		if strings.Contains(messages, "budget") {
 			m.failf(ruleWorks, "the restore says %q", messages)
 		}
 		m.switchOn(n2)
@@ -308,6 +309,7 @@ func TestBackupWithoutALedgerCountsAsSpent(t *testing.T) {
 		m.write("old", "%s", &old)
 		n2 := m.machine("n2")
 		m.on(n2, true, "--trust-log --from NAME", "data restore ./old")
+		m.wantRestoreAlert(n2, "an unknown node", "cannot list the old node's erasure orders")
 		m.train(1, "", shops(n2))
 		m.on(n2, false, "name that node with --from", "node succeed --trust-log")
 		m.choir("cluster revoke n1 --yes")

@@ -24,7 +24,7 @@ type Alert struct {
 
 // NodeCodes returns the codes that a node can raise, most severe first.
 func NodeCodes() []string {
-	return []string{overview.Fork, overview.Damage, overview.Disk, overview.Import,
+	return []string{overview.Fork, overview.Damage, overview.Restore, overview.Disk, overview.Import,
 		overview.LateInput, overview.History, overview.Labels, overview.Quality, overview.Baseline,
 		overview.Drift}
 }

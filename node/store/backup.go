@@ -65,6 +65,9 @@ func (s *Store) ledger() Ledger {
 // before the first backup or restore.
 func (t *Tables) SetLedger(l Ledger) { t.ledger = l }
 
+// SetReceipts sets the source of the node's completed erasure orders, which backups include.
+func (t *Tables) SetReceipts(receipts func() []byte) { t.receipts = receipts }
+
 // Backup writes all tables to w as one age-encrypted file, or only the named table if name is not
 // empty. It fails if one of these tables cannot be opened. See Store.Backup.
 func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal.Lock) error {
@@ -105,9 +108,14 @@ func (t *Tables) backup(
 	if err != nil {
 		return fmt.Errorf("back up %s: %w", t.dir, err)
 	}
+	var receipts []byte
+	if t.receipts != nil {
+		receipts = t.receipts() // before the snapshots, which must reflect these erasures
+	}
 	var backups []*recovery.Backup
 	for _, s := range all {
 		b := recovery.NewBackup(s.table, t.ledger)
+		b.Receipts = receipts
 		defer b.Close()
 		if err := prepare(b); err != nil {
 			return fmt.Errorf("back up %s: %w", s.table.Path(), err)
@@ -129,6 +137,22 @@ func (t *Tables) backup(
 func (t *Tables) Restore(
 	ctx context.Context, name string, r io.Reader, unlock seal.Unlock,
 ) ([]Import, error) {
+	return t.RestoreWith(ctx, name, r, unlock, &Restoring{})
+}
+
+// Restoring lets the caller of RestoreWith follow a restore.
+type Restoring struct {
+	// Before, if set, gets the backup's ledger (or nil) before the rows become visible. Tables is set
+	// by then. If Before fails, nothing is restored.
+	Before func(ledger []byte) error
+	recovery.Summary
+	Alone bool // the node had no other rows
+}
+
+// RestoreWith is like Restore, but also fills in `how`.
+func (t *Tables) RestoreWith(
+	ctx context.Context, name string, r io.Reader, unlock seal.Unlock, how *Restoring,
+) ([]Import, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	empty := !slices.ContainsFunc(t.tables(), (*slot).hasRows)
@@ -138,7 +162,8 @@ func (t *Tables) Restore(
 		wanted, err = wantedTables(b, name)
 	}
 	if err == nil {
-		err = t.restore(b, wanted)
+		how.Tables, how.Alone = wanted, empty
+		err = t.restore(b, how)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w; nothing was restored", t.dir, err)
@@ -175,7 +200,8 @@ func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 }
 
 // restore restores the named tables from the backup. The caller must hold t.mu.
-func (t *Tables) restore(b *recovery.Archive, wanted []string) error {
+func (t *Tables) restore(b *recovery.Archive, how *Restoring) error {
+	wanted := how.Tables
 	// Collect the existing empty tables that the restored tables will replace.
 	var empty []*slot
 	for _, name := range wanted {
@@ -190,30 +216,31 @@ func (t *Tables) restore(b *recovery.Archive, wanted []string) error {
 		}
 	}
 	if s := cmp.Or(t.named(wanted[0]), t.unused()); s != nil && len(wanted) == 1 {
-		return t.restoreInPlace(b, wanted, s.store)
+		return t.restoreInPlace(b, how, s.store)
 	}
-	return t.restoreIntoNew(b, wanted, empty)
+	return t.restoreIntoNew(b, how, empty)
 }
 
 // restoreInPlace restores one table into the open store s.
-func (t *Tables) restoreInPlace(b *recovery.Archive, wanted []string, s *Store) error {
+func (t *Tables) restoreInPlace(b *recovery.Archive, how *Restoring, s *Store) error {
 	r, err := recovery.BeginRestore(s.table)
 	if err != nil {
 		return err
 	}
 	defer r.Abort()
-	if err := b.Each(wanted, r.Read); err != nil {
+	if err := b.Each(how.Tables, r.Read); err != nil {
 		return err
 	}
-	if err := r.PassLedger(t.ledger); err != nil {
+	if err := r.PassLedger(t.ledger, how.Before); err != nil {
 		return err
 	}
+	defer r.AddTo(&how.Summary)
 	return r.Commit(s.table)
 }
 
-// restoreIntoNew restores the tables named in `wanted` into new stores. Once all of them are
+// restoreIntoNew restores the tables named in `how` into new stores. Once all of them are
 // restored, the new stores atomically replace the existing empty tables listed in `empty`.
-func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*slot) (err error) {
+func (t *Tables) restoreIntoNew(b *recovery.Archive, how *Restoring, empty []*slot) (err error) {
 	fresh, err := t.beginTables()
 	if err != nil {
 		return err
@@ -222,7 +249,7 @@ func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*s
 	// Remember the last table restored. It has the backup's newest copy of the privacy ledger,
 	// which is handed to the node at the end of this function.
 	var last *recovery.Restore
-	err = b.Each(wanted, func(name string, plain io.Reader) error {
+	err = b.Each(how.Tables, func(name string, plain io.Reader) error {
 		s, err := fresh.add(name)
 		if err != nil {
 			return err
@@ -238,6 +265,7 @@ func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*s
 		if old := t.named(name); old != nil {
 			emptied = old.table()
 		}
+		defer last.AddTo(&how.Summary)
 		return last.Commit(emptied)
 	})
 	if err != nil {
@@ -255,7 +283,7 @@ func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*s
 			return fmt.Errorf("table %s: %w", table.ShortName(s.name()), err)
 		}
 	}
-	if err := last.PassLedger(t.ledger); err != nil {
+	if err := last.PassLedger(t.ledger, how.Before); err != nil {
 		return err
 	}
 	return fresh.commit(empty...)

@@ -49,7 +49,8 @@ type Tables struct {
 	served func() []*schemas.Schema
 	// ledger is the privacy ledger to include in backups and restores. It is nil until SetLedger is
 	// called.
-	ledger Ledger
+	ledger   Ledger
+	receipts func() []byte // nil until SetReceipts is called
 
 	mu sync.Mutex // held while creating, dropping or restoring tables, and during erasure
 

@@ -103,6 +103,7 @@ func Assess(facts Facts) *Report {
 	out.Models = a.models()
 	out.BlindSpots = slices.Concat(a.blindSpots(out.Models), a.unloggedNote(), a.ownersNote())
 	a.checkCluster()
+	a.checkRestores()
 	a.checkColumns()
 	a.checkNodes()
 	a.checkNeverStarted()

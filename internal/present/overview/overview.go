@@ -30,6 +30,7 @@ const (
 	Excluded    = "excluded"    // nodes that a job selects do not participate in it
 	Overdue     = "overdue"     // a job makes no progress
 	Damage      = "damage"      // a node's files are damaged
+	Restore     = "restore"     // restored rows may predate erasures or schema changes
 	Silent      = "silent"      // nodes have not connected for days
 	Import      = "import"      // nodes have stopped importing, or rejected their last import
 	Disk        = "disk"        // nodes are low on disk space
@@ -42,7 +43,8 @@ const (
 // Kinds returns the kinds of alerts that coordinators raise, most severe first.
 func Kinds() []string {
 	return []string{Coordinator, Fork, LateInput, History, Quality, Baseline, Drift, Schema, Job,
-		Stalled, Excluded, Overdue, Damage, Silent, Import, Disk, Blocked, Certificate, Approval, Canary}
+		Stalled, Excluded, Overdue, Damage, Restore, Silent, Import, Disk, Blocked, Certificate,
+		Approval, Canary}
 }
 
 // Compare orders alerts with the most severe first: critical alerts before warnings, then by kind,

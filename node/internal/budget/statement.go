@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/json"
@@ -92,4 +93,14 @@ func (s statement) checkFinal(cluster, successor string) error {
 			s.final.Node, successor)
 	}
 	return nil
+}
+
+// Origin returns the node and the UTC date of an exported ledger, and whether it is this node's
+// own. The results are zero for a backup without a ledger.
+func (k *Succession) Origin(exported []byte) (node, day string, own bool) {
+	s, err := decodeStatement(exported)
+	if err != nil {
+		return "", "", false
+	}
+	return s.Node, s.Day.String(), bytes.Equal(s.Key, k.public())
 }

@@ -99,7 +99,7 @@ func AllowNewNode(dir, name string) error {
 var (
 	ownKeys  = []string{"identity", "http.token", "move.token"}
 	ownFiles = []string{"release-*", "personal-*.choir", "alone-*.choir", "kept", "catalogues",
-		"transfers", "spool", "carry", "masks", "columns", "live",
+		"transfers", "spool", "carry", "masks", "columns", "live", "terms",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
 		"node.sock", ".new-*", sealedfile.RepairsDir}
 
@@ -108,7 +108,7 @@ var (
 	rowKeys = []string{"keys/data.key", "keys/unseal.key", "keys/*.key.former", "store.keys*",
 		"tables/*/store.keys*"}
 	rowFiles = []string{"store.db*", "store.erased", "store.expiry", "tables", "ledger", "estate",
-		"sent.log"}
+		"sent.log", "restore"}
 )
 
 // FinishLeaving destroys the files of a node that has left, and returns its Note. It returns nil if

@@ -145,7 +145,7 @@ func (w *Monitor) verdict(
 }
 
 func leads(line *livequality.Headline) bool {
-	if slices.Contains([]string{"rmse", "mae", scorecard.CrossEntropy}, line.Metric) {
+	if isError(line.Metric) {
 		return line.Served < line.Baseline
 	}
 	return line.Served > line.Baseline
@@ -153,4 +153,9 @@ func leads(line *livequality.Headline) bool {
 
 func hasVerdict(line *livequality.Headline, anyOf ...scorecard.Verdict) bool {
 	return line != nil && slices.Contains(anyOf, line.Verdict)
+}
+
+// isError reports whether lower values of a metric are better.
+func isError(metric string) bool {
+	return slices.Contains([]string{"rmse", "mae", scorecard.CrossEntropy}, metric)
 }

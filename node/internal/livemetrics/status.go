@@ -25,6 +25,8 @@ type Quality struct {
 	// Newest holds the latest drift results for new rows and for requests, if they are recent.
 	Newest []Columns  `json:"newest_columns"`
 	Log    *LogStatus `json:"log,omitempty"` // nil for a recommender
+	// Trend compares the served predictions with their baseline over time, oldest first.
+	Trend []TrendPoint `json:"trend,omitempty"`
 }
 
 // Day holds the metrics for one day's logged predictions or imported rows; see LogStatus.InUse.
@@ -51,7 +53,7 @@ func (w *Monitor) Reports() (all []Quality) {
 	for _, name := range slices.Sorted(maps.Keys(byModel)) {
 		h := byModel[name]
 		q := Quality{name, h.Title, h.Metric, h.days(), h.Columns, h.newestColumns(w.Now()),
-			w.logStatus(name, h)}
+			w.logStatus(name, h), h.trend()}
 		hasResults := len(q.Days)+len(q.Columns) > 0 || !q.Log.isEmpty()
 		if hasResults && (w.Server == nil || w.served(name) != nil) {
 			all = append(all, q)

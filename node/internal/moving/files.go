@@ -33,6 +33,7 @@ func movedFiles(dataKey *seal.Box) map[string]*seal.Box {
 		masking.Dir + "/replacements": masks,
 		// A backup has the tombstones too, but a node without tables has no backup.
 		store.ErasedFileName: dataKey.Sub("store").Sub("forgetting"),
+		"restore":            own,
 		witness.File:         nil,
 	}
 }

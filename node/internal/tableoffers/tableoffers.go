@@ -1,7 +1,7 @@
 // Package tableoffers compares a node's tables with those that its jobs need, and lists the changes
 // that wait for the node owner.
 //
-// It never changes a table, and no message from a coordinator does. A table with Schema.Grow needs
+// No offer or other message from a coordinator changes a table. A table with Schema.Grow needs
 // no change when a job gains values or wider ranges, because its rows are converted when they are
 // read. The owner applies every other change with choir data schema --accept.
 package tableoffers

@@ -18479,6 +18479,8 @@ type SyncOrdersReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Orders        []*ProvenOrder         `protobuf:"bytes,1,rep,name=orders,proto3" json:"orders,omitempty"` // the oldest orders that the node does not have, oldest first
 	News          *OrderNews             `protobuf:"bytes,2,opt,name=news,proto3" json:"news,omitempty"`
+	Predecessors  []string               `protobuf:"bytes,340,rep,name=predecessors,proto3" json:"predecessors,omitempty"`   // the nodes whose rows the log shows the caller to hold
+	Inherited     []uint64               `protobuf:"varint,341,rep,packed,name=inherited,proto3" json:"inherited,omitempty"` // their erasure orders that the caller has yet to answer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18523,6 +18525,20 @@ func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
 func (x *SyncOrdersReply) GetNews() *OrderNews {
 	if x != nil {
 		return x.News
+	}
+	return nil
+}
+
+func (x *SyncOrdersReply) GetPredecessors() []string {
+	if x != nil {
+		return x.Predecessors
+	}
+	return nil
+}
+
+func (x *SyncOrdersReply) GetInherited() []uint64 {
+	if x != nil {
+		return x.Inherited
 	}
 	return nil
 }
@@ -22360,10 +22376,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x11SyncOrdersRequest\x12\x14\n" +
 	"\x05known\x18\x01 \x03(\x04R\x05known\x12$\n" +
 	"\rconfirmations\x18\x02 \x03(\fR\rconfirmations\x123\n" +
-	"\x06member\x18\x03 \x01(\v2\x1b.choir.v1.MembershipRequestR\x06member\"i\n" +
+	"\x06member\x18\x03 \x01(\v2\x1b.choir.v1.MembershipRequestR\x06member\"\xad\x01\n" +
 	"\x0fSyncOrdersReply\x12-\n" +
 	"\x06orders\x18\x01 \x03(\v2\x15.choir.v1.ProvenOrderR\x06orders\x12'\n" +
-	"\x04news\x18\x02 \x01(\v2\x13.choir.v1.OrderNewsR\x04news\";\n" +
+	"\x04news\x18\x02 \x01(\v2\x13.choir.v1.OrderNewsR\x04news\x12#\n" +
+	"\fpredecessors\x18\xd4\x02 \x03(\tR\fpredecessors\x12\x1d\n" +
+	"\tinherited\x18\xd5\x02 \x03(\x04R\tinherited\";\n" +
 	"\vProvenOrder\x12\x14\n" +
 	"\x05proof\x18\x01 \x01(\fR\x05proof\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\"1\n" +

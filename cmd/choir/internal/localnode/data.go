@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -127,9 +128,9 @@ func openStore(t *cli.Terminal, file File) (h Data, done func() error, err error
 		return nil, nil, errors.Join(err, done())
 	}
 	tables.SetServed(func() []*schemas.Schema { return node.SavedSchemas(file.Config()) })
-	openBudget := func() (Budget, error) {
+	openBudget := sync.OnceValues(func() (*node.Budget, error) {
 		return node.OpenBudget(file.Config(), box, tables, clock.Now)
-	}
+	})
 	return stoppedStore{tables: tables, policy: file.Policy, openBudget: openBudget}, done, nil
 }
 
@@ -146,7 +147,7 @@ type stoppedStore struct {
 	name   string // name of the selected table; empty means the node's only table
 	policy node.Policy
 
-	openBudget func() (Budget, error)
+	openBudget func() (*node.Budget, error)
 }
 
 func (s stoppedStore) WithTable(name string) Data {
@@ -294,5 +295,9 @@ func (s stoppedStore) Repair(ctx context.Context, dryRun bool) ([]store.Repair, 
 func (s stoppedStore) Restore(
 	ctx context.Context, file io.Reader, unlock seal.Unlock, _ int64,
 ) ([]node.Import, error) {
-	return s.tables.Restore(ctx, s.name, file, unlock)
+	b, err := s.openBudget()
+	if err != nil {
+		return nil, err
+	}
+	return b.Restore(ctx, s.name, file, unlock)
 }

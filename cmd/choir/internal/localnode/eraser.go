@@ -19,6 +19,7 @@ type Eraser interface {
 	Expire(ctx context.Context, confirm bool) ([]store.Expiry, error)
 	Erasures(ctx context.Context) ([]node.Erasure, error)
 	CancelErasures(ctx context.Context, orders []uint64) ([]node.Erasure, error)
+	ReviewRestore(ctx context.Context, confirm bool) (*node.RestoreReport, error)
 	Leave(ctx context.Context, how node.Leaving) error
 	BeginMove(ctx context.Context, m node.Move) error
 }
@@ -49,4 +50,15 @@ func (n Flag) WithEraser(
 	stages.Begin(activity)
 	defer stages.End()
 	return file.Name, f(h)
+}
+
+// ReviewRestore calls node.Node.ReviewRestore on the running or stopped node.
+func (n Flag) ReviewRestore(
+	ctx context.Context, t *cli.Terminal, confirm bool,
+) (r *node.RestoreReport, err error) {
+	_, err = n.WithEraser(ctx, t, "checking what the backup lacks", func(h Eraser) (err error) {
+		r, err = h.ReviewRestore(ctx, confirm)
+		return err
+	})
+	return r, err
 }

@@ -17,18 +17,16 @@ import (
 // Status returns the node's status. It queries a running node, or reads the directory of a stopped
 // one.
 func Status(ctx context.Context, t *cli.Terminal, file File) (*node.Status, error) {
-	return status(ctx, t, file, (*node.Controller).Status)
+	return status(ctx, t, file, false)
 }
 
-// FreshStatus is like Status, but a running node first scores its new outcomes.
+// FreshStatus is like Status, but first reviews an unsettled restore. A running node also scores
+// its new outcomes.
 func FreshStatus(ctx context.Context, t *cli.Terminal, file File) (*node.Status, error) {
-	return status(ctx, t, file, (*node.Controller).FreshStatus)
+	return status(ctx, t, file, true)
 }
 
-func status(
-	ctx context.Context, t *cli.Terminal, file File,
-	ask func(*node.Controller, context.Context) (*node.Status, error),
-) (*node.Status, error) {
+func status(ctx context.Context, t *cli.Terminal, file File, fresh bool) (*node.Status, error) {
 	var n *node.Node
 	control, err := connect(ctx, file.Dir, func() (err error) {
 		n, err = openStopped(ctx, t, file)
@@ -37,8 +35,13 @@ func status(
 	if err != nil {
 		return nil, err
 	}
-	if control != nil {
-		return ask(control, ctx)
+	switch {
+	case control != nil && fresh:
+		return control.FreshStatus(ctx)
+	case control != nil:
+		return control.Status(ctx)
+	case fresh:
+		_, _ = n.ReviewRestore(ctx, false) // after an error, the alert stays
 	}
 	s, err := n.Status()
 	return s, errors.Join(err, n.Close())

@@ -38,10 +38,14 @@ type Backup struct {
 	table  *table.Table
 	sn     *engine.Snapshot
 	ledger Ledger // the node's privacy ledger; may be nil
+	// Receipts lists the erasure orders that were complete before the snapshot. It may be nil.
+	Receipts []byte
 }
 
 // NewBackup takes a snapshot of a table. ledger may be nil. The caller must close the result.
-func NewBackup(t *table.Table, ledger Ledger) *Backup { return &Backup{t, t.Snapshot(), ledger} }
+func NewBackup(t *table.Table, ledger Ledger) *Backup {
+	return &Backup{table: t, sn: t.Snapshot(), ledger: ledger}
+}
 
 // Close releases the snapshot.
 func (b *Backup) Close() { b.sn.Close() }
@@ -144,6 +148,9 @@ func (b *Backup) writeValues(out *frameWriter) error {
 		}
 		out.writeValue(ledgerValue, exported)
 	}
+	if b.Receipts != nil {
+		out.writeValue(receiptsValue, b.Receipts)
+	}
 	for _, name := range b.sn.State().ValueNames("") {
 		if !engine.InBackups(name) {
 			continue
@@ -241,3 +248,6 @@ type Ledger interface {
 // ledgerValue is the name of the metadata value that holds the node's privacy ledger in a backup.
 // Tables themselves never store a value with this name.
 const ledgerValue = "node/ledger"
+
+// receiptsValue is the name of the metadata value that holds Backup.Receipts.
+const receiptsValue = "node/receipts"

@@ -48,7 +48,7 @@ func RestoreTable(t *table.Table, r io.Reader, unlock seal.Unlock, ledger Ledger
 	if err := re.read(plain); err != nil {
 		return err
 	}
-	if err := re.PassLedger(ledger); err != nil {
+	if err := re.PassLedger(ledger, nil); err != nil {
 		return err
 	}
 	return re.Commit(t)
@@ -56,8 +56,27 @@ func RestoreTable(t *table.Table, r io.Reader, unlock seal.Unlock, ledger Ledger
 
 // Restore is a transaction that fills an empty table from a backup.
 type Restore struct {
-	tx     *table.Tx
-	ledger []byte // the ledger in the backup; nil if there is none
+	tx       *table.Tx
+	ledger   []byte // the ledger in the backup; nil if there is none
+	receipts []byte // see Backup.Receipts
+}
+
+// Summary describes a committed restore.
+type Summary struct {
+	Tables     []string
+	Receipts   []byte  // see Backup.Receipts
+	ErasedRows int     // rows that were left out, because they were erased after the backup
+	ErasedAt   []int64 // Unix times of the node's erasures that the backup lacks; may repeat
+}
+
+// AddTo adds the table to a summary. Call it after Commit.
+func (r *Restore) AddTo(s *Summary) {
+	s.Receipts, s.ErasedRows = r.receipts, s.ErasedRows+r.tx.ReplayedRows
+	for _, stones := range r.tx.Replayed {
+		for _, stone := range stones {
+			s.ErasedAt = append(s.ErasedAt, stone.Erased)
+		}
+	}
 }
 
 // BeginRestore starts a restore into t. The caller must always call Abort, even after Commit.
@@ -86,12 +105,15 @@ func (r *Restore) Read(name string, plain io.Reader) error {
 
 // PassLedger merges the backup's privacy ledger into the given ledger of the node. The node thus
 // accounts for the budget already spent on the restored rows. Call it before those rows become
-// available for use. It does nothing if the argument is nil.
-func (r *Restore) PassLedger(to Ledger) error {
-	if to == nil {
-		return nil
+// available for use. It then shows the backup's ledger to `also`. Either argument may be nil.
+func (r *Restore) PassLedger(to Ledger, also func(ledger []byte) error) (err error) {
+	if to != nil {
+		err = to.Inherit(r.ledger)
 	}
-	return to.Inherit(r.ledger)
+	if err == nil && also != nil {
+		err = also(r.ledger)
+	}
+	return err
 }
 
 // Commit commits the restored data. `emptied` is the empty table that the restore replaces, or nil.
@@ -226,11 +248,15 @@ func (re *streamReader) take(kind byte, body []byte) error {
 		r := canon.NewReader(body)
 		if name := r.String(); r.Err() == nil && engine.InBackups(name) {
 			value := body[len(binary.AppendUvarint(nil, uint64(len(name))))+len(name):]
-			if name == ledgerValue {
+			switch name {
+			case ledgerValue:
 				re.ledger = slices.Clone(value)
-				return nil
+			case receiptsValue:
+				re.receipts = slices.Clone(value)
+			default:
+				return re.tx.PutValue(name, value)
 			}
-			return re.tx.PutValue(name, value)
+			return nil
 		}
 	case kind == frameBlock && re.to != nil && !re.old:
 		return re.takeBlock(body)

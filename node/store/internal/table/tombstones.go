@@ -91,6 +91,7 @@ func (tx *Tx) restoreTombstones(own forget.Tombstones) error {
 		if err := errors.Join(err, pass.unread); err != nil {
 			return err
 		}
+		tx.Replayed, tx.ReplayedRows = since, n
 		if n > 0 {
 			tx.table.Log().Info("rows of erased customers were not restored", "table",
 				tx.Schema().Name, "rows", n)

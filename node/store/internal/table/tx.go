@@ -23,6 +23,9 @@ type Tx struct {
 	// `gated` is true if the transaction adds new rows. The NewGate method sets this field when it
 	// creates the filter for those rows.
 	gated bool
+	// A restore's commit sets the tombstones that its backup lacked, and counts the rows they removed.
+	Replayed     forget.Tombstones
+	ReplayedRows int
 }
 
 // Edit starts a transaction that holds the edit lock until it ends.

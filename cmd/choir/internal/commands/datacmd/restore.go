@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"choir.example/cmd/choir/internal/backupfile"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/usererr"
-	"choir.example/node"
 )
 
 // restoreCommand implements `choir data restore`.
@@ -28,6 +28,9 @@ func (restoreCommand) Help() string {
 	return `Restores the tables in a backup. These tables must have no rows on this node; other tables are not
 changed. If the backup is damaged or was encrypted for another recipient, nothing is restored.
 
+The command names the erasures and schema changes that the backup lacks, as far as the node can know
+them. choir node status shows an alert until they are settled.
+
 A restore never refunds privacy budget. On a different node, private jobs treat the budget of the
 restored rows as fully spent, unless the backup is a final backup or a flag states how much the old
 node spent. See choir node succeed --help.
@@ -35,8 +38,30 @@ node spent. See choir node succeed --help.
 Example: choir data restore --identity key.txt n1.backup`
 }
 
-// Run restores tables from a backup.
-func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
+// Run restores tables from a backup, and reports what the backup lacks.
+func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	result := map[string]any{}
+	if err := c.restore(ctx, t, result); err != nil {
+		return err
+	}
+	if report, err := c.ReviewRestore(ctx, t, false); err != nil {
+		fmt.Fprintf(t.Err, "choir: warning: cannot check what the backup lacks: %v\n"+
+			"  fix: repeat the erasures and schema changes made since the backup\n", err)
+	} else if report != nil {
+		result["restore"] = report
+		fmt.Fprintln(t.Err, strings.Join(report.Lines(), "\n"))
+		view.PrintRestoreSteps(t.Err, report)
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, result)
+	}
+	return nil
+}
+
+// restore restores the tables and the ledger. It prints them, or adds them to the JSON result.
+func (c *restoreCommand) restore(
+	ctx context.Context, t *cli.Terminal, result map[string]any,
+) (err error) {
 	claim, err := c.Claim()
 	if err != nil {
 		return err
@@ -74,19 +99,13 @@ func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		// Only warn, because this call fails if the running node is an older version of choir.
 		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not have been restored: %v\n", err)
 	}
-	return c.print(ctx, t, h, spent)
-}
-
-func (c *restoreCommand) print(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, spent *node.Spent,
-) error {
-	if !c.JSON() || spent == nil {
+	if !c.JSON() {
 		defer view.PrintBudget(t.Err, spent)
 		return printData(ctx, t, c.OutputFlag, h, c.Table)
 	}
-	tables, imports, err := listData(ctx, h, c.Table)
-	if err != nil {
-		return err
+	if spent != nil {
+		result["spent"] = spent
 	}
-	return cli.PrintJSON(t.Out, map[string]any{"imports": imports, "tables": tables, "spent": spent})
+	result["tables"], result["imports"], err = listData(ctx, h, c.Table)
+	return err
 }

@@ -20,6 +20,8 @@ type erasuresCommand struct {
 	cli.OutputFlag
 	Cancel    []uint64 `xor:"cancel" help:"Cancel the erasure orders with these numbers." placeholder:"ORDER"`
 	CancelAll bool     `xor:"cancel" help:"Cancel all pending erasure orders."`
+
+	ConfirmRestore bool `xor:"cancel" help:"After choir data restore: confirm that you have repeated your own erasures and schema changes since the backup."`
 }
 
 // Help returns the detailed text for --help.
@@ -34,6 +36,9 @@ Example: choir node erasures --cancel 7`
 
 // Run cancels the selected erasure orders, then lists those that are still pending.
 func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.ConfirmRestore {
+		return c.confirmRestore(ctx, t)
+	}
 	var pending []node.Erasure
 	cancel := append([]uint64{}, c.Cancel...)
 	name, err := c.WithEraser(ctx, t, "reading erasure orders", func(h localnode.Eraser) (err error) {
@@ -64,6 +69,24 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason, e.Owner, destructionTime(e))
 	}
 	return tab.Print(t.Out, "no erasure orders are pending on this node")
+}
+
+func (c *erasuresCommand) confirmRestore(ctx context.Context, t *cli.Terminal) error {
+	report, err := c.ReviewRestore(ctx, t, true)
+	switch {
+	case err != nil:
+		return err
+	case c.JSON():
+		return cli.PrintJSON(t.Out, map[string]any{"restore": report})
+	case report == nil:
+		fmt.Fprintln(t.Out, "no restore is waiting for a confirmation")
+	case report.Steps() == nil:
+		fmt.Fprintln(t.Out, "confirmed; the restore is settled")
+	default:
+		fmt.Fprintln(t.Out, "confirmed; the alert stays until the remaining steps are done")
+		view.PrintRestoreSteps(t.Err, report)
+	}
+	return nil
 }
 
 func destructionTime(e node.Erasure) string {

@@ -27,6 +27,8 @@ type statusCommand struct {
 	cli.OutputFlag
 	Check bool `help:"Exit with code 1 if there are any alerts."`
 	All   bool `help:"Show all metrics, days and columns, and all recorded updates and declined tasks."`
+
+	Report string `help:"Write the status to this file as a web page, without customer ids or row values." placeholder:"FILE"`
 }
 
 // maxRecentLines limits the length of each list without --all, so that problems do not scroll off
@@ -35,8 +37,8 @@ const maxRecentLines = 10
 
 // Help returns the detailed text for --help.
 func (statusCommand) Help() string {
-	return `Shows the node's alerts, each with a code and a fix. They cover imports, labels, history,
-drift, model quality and the disk, even if the node reports none of these to the coordinators.
+	return `Shows the node's alerts, each with a code and a fix. They cover imports, restores, labels,
+history, drift, model quality and the disk, even if the node reports none of these.
 
 It then shows the node's data, its current activity, and the most recent updates that it sent: job,
 round, size, time, digest, privacy policy, and whether the update counted. The node keeps a record
@@ -63,9 +65,14 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	s.URL = cmp.Or(s.URL, file.URL()) // stopped and older nodes report none
 	addSchemaChanges(ctx, t, file, s)
+	if c.Report != "" {
+		if err := c.writeReport(t, file, s); err != nil {
+			return err
+		}
+	}
 	if c.JSON() {
 		err = cli.PrintJSON(t.Out, s)
-	} else {
+	} else if c.Report == "" {
 		err = c.printNode(t, s)
 	}
 	if err == nil && c.Check {

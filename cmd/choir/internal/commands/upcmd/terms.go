@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
 	"choir.example/node"
@@ -27,19 +28,6 @@ func (t *terms) check() error {
 		return nil
 	}
 	return mechanism.CheckMasks(t.Privacy)
-}
-
-func (t *terms) describeProtection() string {
-	var parts []string
-	if masks := mechanism.MasksOf(t.Privacy); masks.On {
-		parts = append(parts, fmt.Sprintf("secure aggregation: the coordinators see only sums of at "+
-			"least %d nodes", masks.LeastSum()))
-	}
-	if t.Privacy.Protects() {
-		parts = append(parts, "differential privacy: "+mechanism.Of(t.Privacy).Guarantee(t.Privacy))
-	}
-	return cmp.Or(strings.Join(parts, "; "), "none: rows stay here, but the coordinators see this "+
-		"node's updates, statistics and metrics")
 }
 
 // describeReleases says what other parties learn from the releases of a job. t may be nil.
@@ -186,7 +174,7 @@ func (inv invitation) statement() (statement, error) {
 		s.PredictionLog, s.Imports = j.describeLog(table), describeImports(table)
 		if j.Terms != nil {
 			s.Purpose, s.MinimumCohort = j.Terms.Purpose, j.Terms.MinimumCohort
-			s.Protection = j.Terms.describeProtection()
+			s.Protection = job.DescribeProtection(j.Terms.Privacy)
 		}
 		for _, c := range schemas.WithHistoryColumns(table).Columns {
 			uses := func(d derivation) bool { return slices.Contains(d.From, c.Name) }

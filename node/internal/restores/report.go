@@ -1,0 +1,103 @@
+package restores
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/alerts"
+	"choir.example/internal/present/format"
+	"choir.example/internal/present/overview"
+)
+
+// The values of Report.OrdersCheck. It is empty after a restore of the node's own backup.
+const (
+	ordersPending = "pending" // no coordinator has replied yet
+	ordersUnknown = "unknown" // the coordinators are too old, or have not recorded the succession
+	ordersChecked = "checked"
+)
+
+// Report says what a restored backup lacks. It names no customer, and stays on the node.
+type Report struct {
+	// These fields describe the latest restore. The oldest backups have no node and no date.
+	Node       string   `json:"node,omitempty"`
+	Date       string   `json:"date,omitempty"`
+	OtherNode  bool     `json:"other_node"`
+	ErasedOn   []string `json:"erased_on,omitempty"` // dates of the erasures that were applied again
+	ErasedRows int      `json:"erased_rows"`
+	Kept       []string `json:"schema_kept,omitempty"` // what the replaced tables have added
+
+	// These fields also cover earlier restores that are not settled.
+	OrdersCheck string   `json:"orders_check,omitempty"`
+	Orders      []uint64 `json:"orders,omitempty"`       // those that an officer must repeat
+	Unconfirmed []string `json:"unconfirmed,omitempty"`  // where and when the owner may have erased
+	Lacks       []string `json:"schema_lacks,omitempty"` // against the replaced tables
+	JobsNeed    []string `json:"jobs_need,omitempty"`
+}
+
+// Step is a problem that remains after a restore, and its fix.
+type Step struct{ Text, Fix string }
+
+// Steps returns what remains to be done. It is empty once the restore is settled.
+func (r *Report) Steps() (all []Step) {
+	add := func(open bool, text, fix string) {
+		if open {
+			all = append(all, Step{format.OneLine(text), fix})
+		}
+	}
+	const confirm = ", then run choir node erasures --confirm-restore"
+	numbers := strings.Fields(strings.Trim(fmt.Sprint(r.Orders), "[]"))
+	add(len(numbers) > 0, "the backup may lack officers' erasure orders: "+overview.Names(numbers),
+		"ask an officer to repeat each order with choir privacy erase --again ORDER --owner-file FILE")
+	add(r.OrdersCheck == ordersPending, "officers' erasure orders have not been checked yet",
+		"start the node, and let it reach a coordinator")
+	add(r.OrdersCheck == ordersUnknown && r.Unconfirmed != nil,
+		"the coordinators cannot list the old node's erasure orders",
+		"take over its privacy ledger (see choir node succeed --help), or ask an officer to issue its "+
+			"later orders for this node")
+	add(r.Unconfirmed != nil,
+		"this node cannot know which customers you erased "+strings.Join(r.Unconfirmed, ", or "),
+		"repeat those erasures with choir data erase --owner ID"+confirm)
+	add(r.Lacks != nil, strings.Join(r.Lacks, "; "),
+		"if you need the replaced schema, set it with choir data schema FILE"+confirm)
+	add(r.JobsNeed != nil, strings.Join(r.JobsNeed, "; "), "run choir data schema --accept")
+	return all
+}
+
+func (r *Report) backup() string {
+	return format.OneLine("the backup of " + cmp.Or(r.Node, "an unknown node") + " from " +
+		cmp.Or(r.Date, "an unknown date"))
+}
+
+// Lines says what the restore has done.
+func (r *Report) Lines() []string {
+	lines := []string{"restored " + r.backup()}
+	if r.ErasedOn != nil {
+		lines = append(lines, fmt.Sprintf("applied this node's erasures of %s again, and left out %s",
+			overview.Names(r.ErasedOn), format.Count(r.ErasedRows, "row")))
+	}
+	for _, kept := range r.Kept {
+		lines = append(lines, "kept from the replaced "+format.OneLine(kept))
+	}
+	if r.OtherNode {
+		lines = append(lines, "if this node replaces a lost one, the operator runs choir cluster revoke "+
+			format.OneLine(cmp.Or(r.Node, "NAME"))+", and an officer closes that node's open orders "+
+			"with choir privacy close",
+			"masked jobs then need choir job regroup --all, and peers need the new pin that choir node "+
+				"fingerprint prints")
+	}
+	return lines
+}
+
+// alerts returns one alert for all steps, or none.
+func (r *Report) alerts() []alerts.Alert {
+	var texts, fixes []string
+	for _, s := range r.Steps() {
+		texts, fixes = append(texts, s.Text), append(fixes, s.Fix)
+	}
+	if texts == nil {
+		return nil
+	}
+	return []alerts.Alert{{Code: overview.Restore, Fix: strings.Join(fixes, "; "),
+		Text: r.backup() + " was restored, but " + strings.Join(texts, "; ")}}
+}
