@@ -10,8 +10,6 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/eval"
-	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
@@ -39,6 +37,7 @@ func (c operatorsService) GetJob(
 	if req.Before == 0 {
 		c.addSchemaFit(ctx, s, j, out)
 		c.addUpdate(ctx, s, j, out)
+		out.Runs = s.RunStatuses(j, req.Runs)
 		out.TrainerFailures = c.trainerFailures(ctx, s, j)
 		for _, r := range s.TermRecords(j.Name) {
 			out.TermRecords = append(out.TermRecords, audit.Encode(r))
@@ -223,47 +222,10 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part attemptRange, now time
 			rs.Sum = r.Sum[:]
 		}
 		if len(r.Evaluation) > 0 && r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-			rs.Evaluation = evaluationStatus(labelTask(), r.Evaluation[0])
+			rs.Evaluation = r.Evaluation[0].Status(labelTask())
 		}
 		out.Rounds = append(out.Rounds, rs)
 	}
-}
-
-// evaluationStatus converts an evaluation to its RPC form, which includes the metrics computed from
-// the raw sums.
-func evaluationStatus(labelTask task.Task, e state.Evaluation) *choirv1.EvaluationSum {
-	var own []*choirv1.Figure
-	for _, name := range slices.Sorted(maps.Keys(e.Reported)) {
-		own = append(own, &choirv1.Figure{Key: name, Millionths: e.Reported[name]})
-	}
-	if e.Examples == 0 {
-		// No examples were evaluated, so omit metrics such as the AUC, which would be misleading.
-		// Return only the metrics that external trainers reported.
-		return &choirv1.EvaluationSum{Reported: own}
-	}
-	out := &choirv1.EvaluationSum{
-		Nodes: uint64(e.Nodes), Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
-		AucMillionths: e.AUC, Reported: own,
-	}
-	metricDefs := labelTask.Figures()
-	for i, value := range e.Figures(labelTask) {
-		f := metricDefs[i]
-		if value != task.Unknown {
-			out.Figures = append(out.Figures,
-				&choirv1.Figure{Key: f.Key, Title: f.Title, Millionths: value, Lower: f.Lower})
-		}
-	}
-	if e.Distance > 0 {
-		out.Figures = append(out.Figures,
-			&choirv1.Figure{Key: gate.AgreementKey, Title: gate.AgreementTitle,
-				Millionths: gate.Agreement(e.Distance)})
-	}
-	if e.MeanRatio > 0 {
-		out.Figures = append(out.Figures,
-			&choirv1.Figure{Key: eval.MeanRatioKey, Title: eval.MeanRatioTitle,
-				Millionths: int64(e.MeanRatio)})
-	}
-	return out
 }
 
 // statuses returns the status of each job, including what the job is waiting for and which nodes it

@@ -90,7 +90,7 @@ func variantStatuses(rel state.Release) (out []*choirv1.Variant) {
 	for _, v := range rel.Variants {
 		out = append(out, &choirv1.Variant{
 			Name: v.Name, Blob: v.Blob[:], Bytes: v.Bytes, Published: v.Published, Reason: v.Reason,
-			Evaluation: evaluationStatus(rel.Task(), v.Evaluation), MadeUp: rel.MadeUp,
+			Evaluation: v.Evaluation.Status(rel.Task()), MadeUp: rel.MadeUp,
 		})
 	}
 	return out

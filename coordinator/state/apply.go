@@ -83,6 +83,7 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 	if refused == nil {
 		t.extendChain(c.GetRemoveCoordinator().GetResignation())
 		t.measure(s.Jobs, c)
+		t.recordRuns(s, c)
 	}
 	// The command was rejected, so discard its changes and only advance the index. A rejection that
 	// recorded an incident is the exception, because the incident must be kept.
@@ -103,6 +104,8 @@ type transition struct {
 	// new state instead of discarding it.
 	incident bool
 	by       attribution
+	edited   []string       // names of the jobs that editJob has copied
+	rejected *rejectedModel // set if the command decided against releasing a run's model
 }
 
 func (t *transition) apply(c *choirv1.Command) error {
@@ -248,6 +251,9 @@ func (t *transition) editJob(name string) (*Job, error) {
 	j := *old
 	t.Jobs = maps.Clone(t.Jobs)
 	t.Jobs[name] = &j
+	if !slices.Contains(t.edited, name) {
+		t.edited = append(t.edited, name)
+	}
 	return &j, nil
 }
 

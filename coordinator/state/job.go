@@ -197,6 +197,10 @@ type Job struct {
 
 	Tally tally.Job `json:",omitzero"` // time and traffic totals; empty before protocol version 4
 
+	// History summarises the latest runs, oldest first. It is nil before protocol version 6. Use
+	// [State.RunStatuses] to read it.
+	History []*runRecord `json:",omitempty"`
+
 	parsed *parsedSpec // cached result of parsing Spec
 }
 

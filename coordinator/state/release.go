@@ -85,12 +85,14 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		t.recordDate(c.TimeMs)
 	}
 	j.Unjudged = false
+	label := releaseLabel(spec)
 	if spec.EveryMs > 0 {
 		if err := checkTime(c.TimeMs); err != nil {
 			return err
 		}
 		outcome, why := t.decideRelease(j, spec, c.TimeMs, served, measured[0])
 		if outcome != RunReleased {
+			t.rejected = &rejectedModel{label, j.Declared().Synthetic, measured[0].compact(label)}
 			t.finishRun(j, spec, c.TimeMs, outcome, why)
 			return nil
 		}
@@ -100,27 +102,18 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		t.recordEvaluators(j, spec, 0, measured[0].Nodes)
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
-		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic,
+		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic, Label: label,
 		Train: j.Plan.Train, Judge: j.Plan.Judge, Personalise: spec.Personalise,
 		Encoders: EncoderBlobs(spec), Backtest: j.Backtest, ForDevices: j.Declared().Devices}
 	if t.tracksRunOutcomes() && spec.EveryMs > 0 {
 		rel.Time = c.TimeMs
-	}
-	if label := jobspec.TaskKind(spec); label != schemas.Boolean {
-		rel.Label = label
-	}
-	// A model with several outputs is treated as a multiclass classifier, as in jobspec.Task.
-	if spec.Examples.GetOutputs() > 1 {
-		rel.Label = schemas.Category
 	}
 	for i, v := range c.Variants {
 		w, err := t.applyGate(j, spec, v, measured[0], measured[i])
 		if err != nil {
 			return err
 		}
-		if !rel.IsBaskets() { // Standing needs its few sums
-			w.Evaluation.dropHistograms()
-		}
+		w.Evaluation = w.Evaluation.compact(label)
 		rel.Variants = append(rel.Variants, w)
 	}
 	if o := t.RecallOf(rel.Blobs()...); o != nil {
@@ -142,6 +135,18 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	}
 	t.end(j, JobFinished, reasons.Plain(spent))
 	return nil
+}
+
+// releaseLabel returns Release.Label for a job's models.
+func releaseLabel(spec *choirv1.JobSpec) schemas.Kind {
+	// A model with several outputs is treated as a multiclass classifier, as in jobspec.Task.
+	if spec.Examples.GetOutputs() > 1 {
+		return schemas.Category
+	}
+	if label := jobspec.TaskKind(spec); label != schemas.Boolean {
+		return label
+	}
+	return ""
 }
 
 // checkVariants validates the variants in a PublishRelease command. They must be distinct, and

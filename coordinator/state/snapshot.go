@@ -141,6 +141,10 @@ func (s *State) checkJob(name string, j *Job) error {
 			return fmt.Errorf("round %d attempt %d: %w", r.Number, r.Attempt, err)
 		}
 	}
+	invalid := func(r *runRecord) bool { return r == nil || r.From < 0 || r.From > j.Attempts() }
+	if j.History != nil && len(j.History) == 0 || slices.ContainsFunc(j.History, invalid) {
+		return errors.New("the history of runs does not match the job's rounds")
+	}
 	return j.checkFixedSets()
 }
 

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/reasons"
@@ -12,7 +13,19 @@ import (
 // Standing compares a release with a model that ignores its inputs. It is for display only: Apply
 // never calls it, so its rules may change.
 func (s *State) Standing(r Release) *choirv1.Standing {
-	e, out := r.Variants[0].Evaluation, &choirv1.Standing{Backtest: r.Backtest.Message()}
+	var schema []byte
+	if j := s.Jobs[r.Job]; j != nil {
+		schema = j.MustSpec().Schema
+	}
+	out := r.validationStanding(len(schema) > 0)
+	out.Backtest, out.Totals = r.Backtest.Message(), out.Metric != nil && hasTotals(schema)
+	out.First = out.Backtest != nil && s.isFirstWithBacktest(r)
+	return out
+}
+
+// validationStanding is the part of Standing that every evaluated run has, released or not.
+func (r *Release) validationStanding(hasSchema bool) *choirv1.Standing {
+	e, out := r.Variants[0].Evaluation, &choirv1.Standing{}
 	why := baseline.WhyUnknown(r.MadeUp)
 	if r.IsBaskets() && e.Examples > 0 {
 		out.Metric, out.Baseline, why = scorecard.JudgeBaskets(e.Examples, e.Sums)
@@ -24,14 +37,19 @@ func (s *State) Standing(r Release) *choirv1.Standing {
 			out.Scorecard.Verdict = string(scorecard.TooFewRows)
 		}
 		// In a job without a schema, the trainers decide which examples they evaluate.
-		j := s.Jobs[r.Job]
-		fromTables := out.Baseline != nil || j != nil && len(j.MustSpec().Schema) > 0
-		out.Totals = j != nil && hasTotals(j.MustSpec().Schema)
+		fromTables := out.Baseline != nil || hasSchema
 		out.RandomSplit, out.Public = fromTables && e.Nodes > 0, fromTables && e.Nodes == 0
 	}
 	out.Reason, out.Cause = reasonpb.Encode(why)
-	out.First = out.Backtest != nil && s.isFirstWithBacktest(r)
 	return out
+}
+
+// compact returns e without its histograms. Standing needs the few sums of a basket recommender.
+func (e Evaluation) compact(label schemas.Kind) Evaluation {
+	if scorecard.LogOfKind(label) == nil {
+		e.dropHistograms()
+	}
+	return e
 }
 
 // isFirstWithBacktest reports whether r has the first model that was published with its backtest.

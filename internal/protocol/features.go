@@ -260,6 +260,8 @@ const (
 	UnlistedLabels Feature = V6
 	// Scorecards compares a release with each node's own baselines, and adds verdicts to backtests.
 	Scorecards Feature = V6
+	// RunHistory keeps a summary of each run of a job.
+	RunHistory Feature = V6
 	// PeriodSplits adds the schema key splitBy.
 	PeriodSplits Feature = V6
 	// Remarks adds the column key remarks.

@@ -86,6 +86,7 @@ var layers = map[string][]string{
 
 	"internal/present/metricfmt": {"model", "internal/eval/scorecard", "internal/predict/personal",
 		"proto"},
+	"internal/present/runs": shared,
 
 	// These two workflows do not run a federation.
 	"internal/workflow/modelcompress": sharedAnd("coordinator/state"),

@@ -141,8 +141,7 @@ func (j Job) Messages(now int64, works bool) (run, total *choirv1.Usage) {
 	}
 	message := func(u Usage) *choirv1.Usage {
 		u.add(since)
-		return &choirv1.Usage{StartedMs: u.Started, Ms: u.Ms, Up: u.Up, Down: u.Down,
-			LacksBytes: u.LacksBytes, LacksStart: u.LacksStart, Runs: u.Runs}
+		return u.Message()
 	}
 	if j.Total.Runs > 0 {
 		run = message(j.Run)
@@ -151,4 +150,13 @@ func (j Job) Messages(now int64, works bool) (run, total *choirv1.Usage) {
 		total = message(j.Total)
 	}
 	return run, total
+}
+
+// Message returns nil if nothing was measured.
+func (u Usage) Message() *choirv1.Usage {
+	if u.Runs == 0 {
+		return nil
+	}
+	return &choirv1.Usage{StartedMs: u.Started, Ms: u.Ms, Up: u.Up, Down: u.Down,
+		LacksBytes: u.LacksBytes, LacksStart: u.LacksStart, Runs: u.Runs}
 }

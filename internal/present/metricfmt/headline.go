@@ -143,6 +143,9 @@ func backtestResult(t *choirv1.Backtest, log *scorecard.Log) Headline {
 	return h
 }
 
+// Title names the metric and its rows, as in "AUC on validation rows".
+func (h *Headline) Title() string { return h.title + " " + h.where }
+
 // Cells returns the metric with its title, the baseline and the source.
 func (h *Headline) Cells() (metric, baseline, source string) {
 	if h.Value == nil {

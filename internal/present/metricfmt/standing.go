@@ -71,7 +71,7 @@ func StandingOfModel(m *choirv1.ModelOverview) Standing {
 	}
 	h := s.validationResult(m)
 	if s.Baskets != nil {
-		s.details = append(s.details, s.Baskets.Lines(h.title+" "+h.where)...)
+		s.details = append(s.details, s.Baskets.Lines(h.Title())...)
 	} else {
 		s.details = append(s.details, h.String())
 	}

@@ -10485,7 +10485,8 @@ type GetJobRequest struct {
 	Before uint64                 `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"` // consider only the job's first N attempts; 0 means all
 	// For WatchJob, if true, each status after the first omits the attempts before the first new or
 	// changed attempt.
-	Changes       bool `protobuf:"varint,4,opt,name=changes,proto3" json:"changes,omitempty"`
+	Changes       bool   `protobuf:"varint,4,opt,name=changes,proto3" json:"changes,omitempty"`
+	Runs          uint32 `protobuf:"varint,300,opt,name=runs,proto3" json:"runs,omitempty"` // for GetJob, the number of runs to return, counted from the latest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10548,6 +10549,13 @@ func (x *GetJobRequest) GetChanges() bool {
 	return false
 }
 
+func (x *GetJobRequest) GetRuns() uint32 {
+	if x != nil {
+		return x.Runs
+	}
+	return 0
+}
+
 type JobStatus struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -10604,8 +10612,10 @@ type JobStatus struct {
 	TotalUsage      *Usage            `protobuf:"bytes,141,opt,name=total_usage,json=totalUsage,proto3" json:"total_usage,omitempty"`                // usage of all measured runs; absent unless there are several
 	Standing        *Standing         `protobuf:"bytes,190,opt,name=standing,proto3" json:"standing,omitempty"`                                      // of the release that variants describes
 	Cause           *Reason           `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The runs that GetJobRequest.runs selects, oldest first. A list of jobs has the latest run.
+	Runs          []*RunStatus `protobuf:"bytes,300,rep,name=runs,proto3" json:"runs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
@@ -10939,6 +10949,198 @@ func (x *JobStatus) GetCause() *Reason {
 	return nil
 }
 
+func (x *JobStatus) GetRuns() []*RunStatus {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+// One run of a job. A job that does not recur has only one.
+type RunStatus struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"` // counted from 1
+	// Unix time of the start, or of the end for a run before protocol version 6; 0 if unknown.
+	TimeMs int64 `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Trial  bool  `protobuf:"varint,3,opt,name=trial,proto3" json:"trial,omitempty"`
+	// The half-open range of the run's attempts among all that the job has ever opened. If it is
+	// empty, the run had no rounds, or they are unknown.
+	FromAttempt uint64 `protobuf:"varint,4,opt,name=from_attempt,json=fromAttempt,proto3" json:"from_attempt,omitempty"`
+	ToAttempt   uint64 `protobuf:"varint,5,opt,name=to_attempt,json=toAttempt,proto3" json:"to_attempt,omitempty"`
+	FirstRound  uint64 `protobuf:"varint,6,opt,name=first_round,json=firstRound,proto3" json:"first_round,omitempty"`
+	LastRound   uint64 `protobuf:"varint,7,opt,name=last_round,json=lastRound,proto3" json:"last_round,omitempty"`
+	Trained     uint32 `protobuf:"varint,8,opt,name=trained,proto3" json:"trained,omitempty"`  // number of closed training rounds
+	Planned     uint64 `protobuf:"varint,9,opt,name=planned,proto3" json:"planned,omitempty"`  // the most that `trained` can reach; 0 once the run has ended
+	Parties     uint32 `protobuf:"varint,10,opt,name=parties,proto3" json:"parties,omitempty"` // the most nodes that contributed to one closed round
+	Usage       *Usage `protobuf:"bytes,11,opt,name=usage,proto3" json:"usage,omitempty"`      // absent if it was not measured
+	// queued, running, paused, released, lost, held, overtaken, updated, stopped, finished or failed
+	Outcome       string         `protobuf:"bytes,12,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	Reason        string         `protobuf:"bytes,13,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cause         *Reason        `protobuf:"bytes,14,opt,name=cause,proto3" json:"cause,omitempty"`
+	Release       uint64         `protobuf:"varint,15,opt,name=release,proto3" json:"release,omitempty"`      // published version; 0 if none
+	Recalled      bool           `protobuf:"varint,16,opt,name=recalled,proto3" json:"recalled,omitempty"`    // true if that release has been recalled
+	Standing      *Standing      `protobuf:"bytes,17,opt,name=standing,proto3" json:"standing,omitempty"`     // of the run's model, without a backtest; absent if it was not evaluated
+	Evaluation    *EvaluationSum `protobuf:"bytes,18,opt,name=evaluation,proto3" json:"evaluation,omitempty"` // set only if the standing has no baseline
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunStatus) Reset() {
+	*x = RunStatus{}
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunStatus) ProtoMessage() {}
+
+func (x *RunStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunStatus.ProtoReflect.Descriptor instead.
+func (*RunStatus) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+}
+
+func (x *RunStatus) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *RunStatus) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *RunStatus) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
+}
+
+func (x *RunStatus) GetFromAttempt() uint64 {
+	if x != nil {
+		return x.FromAttempt
+	}
+	return 0
+}
+
+func (x *RunStatus) GetToAttempt() uint64 {
+	if x != nil {
+		return x.ToAttempt
+	}
+	return 0
+}
+
+func (x *RunStatus) GetFirstRound() uint64 {
+	if x != nil {
+		return x.FirstRound
+	}
+	return 0
+}
+
+func (x *RunStatus) GetLastRound() uint64 {
+	if x != nil {
+		return x.LastRound
+	}
+	return 0
+}
+
+func (x *RunStatus) GetTrained() uint32 {
+	if x != nil {
+		return x.Trained
+	}
+	return 0
+}
+
+func (x *RunStatus) GetPlanned() uint64 {
+	if x != nil {
+		return x.Planned
+	}
+	return 0
+}
+
+func (x *RunStatus) GetParties() uint32 {
+	if x != nil {
+		return x.Parties
+	}
+	return 0
+}
+
+func (x *RunStatus) GetUsage() *Usage {
+	if x != nil {
+		return x.Usage
+	}
+	return nil
+}
+
+func (x *RunStatus) GetOutcome() string {
+	if x != nil {
+		return x.Outcome
+	}
+	return ""
+}
+
+func (x *RunStatus) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RunStatus) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
+func (x *RunStatus) GetRelease() uint64 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
+}
+
+func (x *RunStatus) GetRecalled() bool {
+	if x != nil {
+		return x.Recalled
+	}
+	return false
+}
+
+func (x *RunStatus) GetStanding() *Standing {
+	if x != nil {
+		return x.Standing
+	}
+	return nil
+}
+
+func (x *RunStatus) GetEvaluation() *EvaluationSum {
+	if x != nil {
+		return x.Evaluation
+	}
+	return nil
+}
+
 type SlowNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -10951,7 +11153,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10963,7 +11165,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10976,7 +11178,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -11037,7 +11239,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11049,7 +11251,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11062,7 +11264,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -11205,7 +11407,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11217,7 +11419,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11230,7 +11432,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -11286,7 +11488,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11298,7 +11500,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11311,7 +11513,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -11388,7 +11590,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11400,7 +11602,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11413,7 +11615,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -11467,7 +11669,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11479,7 +11681,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11492,7 +11694,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -11627,7 +11829,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11639,7 +11841,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11652,7 +11854,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -11733,7 +11935,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11745,7 +11947,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11758,7 +11960,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 type PolicyRequest struct {
@@ -11769,7 +11971,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11781,7 +11983,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11794,7 +11996,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 type Policy struct {
@@ -11818,7 +12020,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11830,7 +12032,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11843,7 +12045,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -11911,7 +12113,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11923,7 +12125,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11936,7 +12138,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -11954,7 +12156,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11966,7 +12168,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11979,7 +12181,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 type ProposeRequest struct {
@@ -11991,7 +12193,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12003,7 +12205,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12016,7 +12218,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -12038,7 +12240,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12050,7 +12252,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12063,7 +12265,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -12113,7 +12315,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12125,7 +12327,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12138,7 +12340,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -12222,7 +12424,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12234,7 +12436,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12247,7 +12449,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -12329,7 +12531,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12341,7 +12543,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12354,7 +12556,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -12508,7 +12710,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12520,7 +12722,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12533,7 +12735,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -12588,7 +12790,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12600,7 +12802,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12613,7 +12815,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Sighting) GetNode() string {
@@ -12753,7 +12955,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12765,7 +12967,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12778,7 +12980,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -12812,7 +13014,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12824,7 +13026,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12837,7 +13039,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -12864,7 +13066,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12876,7 +13078,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12889,7 +13091,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -12914,7 +13116,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12926,7 +13128,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12939,7 +13141,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 type CommittedReply struct {
@@ -12951,7 +13153,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12963,7 +13165,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12976,7 +13178,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -13050,7 +13252,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13062,7 +13264,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13075,7 +13277,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -13802,7 +14004,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13814,7 +14016,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13827,7 +14029,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -13847,7 +14049,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13859,7 +14061,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13872,7 +14074,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -13904,7 +14106,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13916,7 +14118,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13929,7 +14131,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *Act) GetName() string {
@@ -13977,7 +14179,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13989,7 +14191,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14002,7 +14204,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -14025,7 +14227,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14037,7 +14239,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14050,7 +14252,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -14099,7 +14301,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14111,7 +14313,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14124,7 +14326,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -14157,7 +14359,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14169,7 +14371,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14182,7 +14384,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -14206,7 +14408,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14218,7 +14420,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14231,7 +14433,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *CreateToken) GetId() string {
@@ -14289,7 +14491,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14301,7 +14503,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14314,7 +14516,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -14363,7 +14565,7 @@ type RenewDevice struct {
 
 func (x *RenewDevice) Reset() {
 	*x = RenewDevice{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14375,7 +14577,7 @@ func (x *RenewDevice) String() string {
 func (*RenewDevice) ProtoMessage() {}
 
 func (x *RenewDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14388,7 +14590,7 @@ func (x *RenewDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewDevice.ProtoReflect.Descriptor instead.
 func (*RenewDevice) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *RenewDevice) GetName() string {
@@ -14415,7 +14617,7 @@ type ExpireDevices struct {
 
 func (x *ExpireDevices) Reset() {
 	*x = ExpireDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14427,7 +14629,7 @@ func (x *ExpireDevices) String() string {
 func (*ExpireDevices) ProtoMessage() {}
 
 func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14440,7 +14642,7 @@ func (x *ExpireDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpireDevices.ProtoReflect.Descriptor instead.
 func (*ExpireDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ExpireDevices) GetTimeMs() int64 {
@@ -14472,7 +14674,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14484,7 +14686,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14497,7 +14699,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -14601,7 +14803,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14613,7 +14815,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14626,7 +14828,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *Reads) GetTable() string {
@@ -14684,7 +14886,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14696,7 +14898,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14709,7 +14911,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -14762,7 +14964,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14774,7 +14976,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14787,7 +14989,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -14922,7 +15124,7 @@ type AdmitDevices struct {
 
 func (x *AdmitDevices) Reset() {
 	*x = AdmitDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14934,7 +15136,7 @@ func (x *AdmitDevices) String() string {
 func (*AdmitDevices) ProtoMessage() {}
 
 func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14947,7 +15149,7 @@ func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitDevices.ProtoReflect.Descriptor instead.
 func (*AdmitDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *AdmitDevices) GetKey() *RoundKey {
@@ -14994,7 +15196,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15006,7 +15208,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15019,7 +15221,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -15076,7 +15278,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15088,7 +15290,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15101,7 +15303,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *Share) GetNode() string {
@@ -15132,7 +15334,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15144,7 +15346,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15157,7 +15359,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -15208,7 +15410,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15220,7 +15422,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15233,7 +15435,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -15278,7 +15480,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15290,7 +15492,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15303,7 +15505,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -15349,7 +15551,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15361,7 +15563,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15374,7 +15576,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -15437,7 +15639,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15449,7 +15651,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15462,7 +15664,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *Accepted) GetNode() string {
@@ -15499,7 +15701,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15511,7 +15713,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15524,7 +15726,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -15568,7 +15770,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15580,7 +15782,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15593,7 +15795,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -15665,7 +15867,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15677,7 +15879,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15690,7 +15892,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -15819,7 +16021,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15831,7 +16033,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15844,7 +16046,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -15900,7 +16102,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15912,7 +16114,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15925,7 +16127,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -16011,7 +16213,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16023,7 +16225,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16036,7 +16238,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -16115,7 +16317,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16127,7 +16329,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16140,7 +16342,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -16187,7 +16389,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16199,7 +16401,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16212,7 +16414,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -16231,7 +16433,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16243,7 +16445,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16256,7 +16458,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -16276,7 +16478,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16288,7 +16490,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16301,7 +16503,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -16327,7 +16529,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16339,7 +16541,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16352,7 +16554,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -16372,7 +16574,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16384,7 +16586,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16397,7 +16599,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -16417,7 +16619,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16429,7 +16631,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16442,7 +16644,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -16474,7 +16676,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16486,7 +16688,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16499,7 +16701,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -16563,7 +16765,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16575,7 +16777,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16588,7 +16790,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -16631,7 +16833,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16643,7 +16845,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16656,7 +16858,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -16685,7 +16887,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16697,7 +16899,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16710,7 +16912,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -16755,7 +16957,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16767,7 +16969,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16780,7 +16982,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -16867,7 +17069,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16879,7 +17081,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16892,7 +17094,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -16942,7 +17144,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16954,7 +17156,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16967,7 +17169,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -17005,7 +17207,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17017,7 +17219,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17030,7 +17232,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *EndJob) GetJob() string {
@@ -17096,7 +17298,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17108,7 +17310,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17121,7 +17323,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -17178,7 +17380,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17190,7 +17392,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17203,7 +17405,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -17238,7 +17440,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17250,7 +17452,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17263,7 +17465,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -17292,7 +17494,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17304,7 +17506,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17317,7 +17519,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -17355,7 +17557,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17367,7 +17569,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17380,7 +17582,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -17423,7 +17625,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17435,7 +17637,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17448,7 +17650,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -17478,7 +17680,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17490,7 +17692,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17503,7 +17705,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -17540,7 +17742,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17552,7 +17754,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17565,7 +17767,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *RollBack) GetModel() string {
@@ -17609,7 +17811,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17621,7 +17823,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17634,7 +17836,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -17676,7 +17878,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17688,7 +17890,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17701,7 +17903,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -17729,7 +17931,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17741,7 +17943,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17754,7 +17956,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -17778,7 +17980,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17790,7 +17992,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17803,7 +18005,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -17834,7 +18036,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17846,7 +18048,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17859,7 +18061,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -17894,7 +18096,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17906,7 +18108,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17919,7 +18121,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -17947,7 +18149,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17959,7 +18161,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17972,7 +18174,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -17997,7 +18199,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18009,7 +18211,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18022,7 +18224,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 type ListOrdersRequest struct {
@@ -18035,7 +18237,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18047,7 +18249,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18060,7 +18262,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -18088,7 +18290,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18100,7 +18302,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18113,7 +18315,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -18149,7 +18351,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18161,7 +18363,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18174,7 +18376,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *MovedNode) GetName() string {
@@ -18212,7 +18414,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18224,7 +18426,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18237,7 +18439,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -18287,7 +18489,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18299,7 +18501,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18312,7 +18514,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -18357,7 +18559,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18369,7 +18571,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18382,7 +18584,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -18426,7 +18628,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18438,7 +18640,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18451,7 +18653,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -18487,7 +18689,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18499,7 +18701,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18512,7 +18714,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -18553,7 +18755,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18565,7 +18767,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18578,7 +18780,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -18604,7 +18806,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18616,7 +18818,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18629,7 +18831,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -18651,7 +18853,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18663,7 +18865,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18676,7 +18878,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -18696,7 +18898,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18708,7 +18910,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18721,7 +18923,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -18747,7 +18949,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18759,7 +18961,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18772,7 +18974,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -18815,7 +19017,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18827,7 +19029,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18840,7 +19042,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -18874,7 +19076,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18886,7 +19088,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18899,7 +19101,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -18966,7 +19168,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18978,7 +19180,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18991,7 +19193,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -19070,7 +19272,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19082,7 +19284,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19095,7 +19297,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -19145,7 +19347,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19157,7 +19359,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19170,7 +19372,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -19207,7 +19409,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19219,7 +19421,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19232,7 +19434,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -19276,7 +19478,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19288,7 +19490,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19301,7 +19503,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -19342,7 +19544,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19354,7 +19556,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19367,7 +19569,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *OddNode) GetNode() string {
@@ -19404,7 +19606,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19416,7 +19618,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19429,7 +19631,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -19492,7 +19694,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19504,7 +19706,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19517,7 +19719,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -19546,7 +19748,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19558,7 +19760,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19571,7 +19773,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -19607,7 +19809,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19619,7 +19821,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19632,7 +19834,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -19674,7 +19876,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19686,7 +19888,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19699,7 +19901,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -19789,7 +19991,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19801,7 +20003,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19814,7 +20016,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -19939,7 +20141,7 @@ type LiveCard struct {
 
 func (x *LiveCard) Reset() {
 	*x = LiveCard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19951,7 +20153,7 @@ func (x *LiveCard) String() string {
 func (*LiveCard) ProtoMessage() {}
 
 func (x *LiveCard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19964,7 +20166,7 @@ func (x *LiveCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
 func (*LiveCard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *LiveCard) GetDay() uint32 {
@@ -20018,7 +20220,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20030,7 +20232,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20043,7 +20245,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -20089,7 +20291,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20101,7 +20303,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20114,7 +20316,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 type Overview struct {
@@ -20137,7 +20339,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20149,7 +20351,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20162,7 +20364,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *Overview) GetCluster() string {
@@ -20252,7 +20454,7 @@ type RegroupPlan struct {
 
 func (x *RegroupPlan) Reset() {
 	*x = RegroupPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20264,7 +20466,7 @@ func (x *RegroupPlan) String() string {
 func (*RegroupPlan) ProtoMessage() {}
 
 func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20277,7 +20479,7 @@ func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupPlan.ProtoReflect.Descriptor instead.
 func (*RegroupPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *RegroupPlan) GetJobs() []*RegroupJob {
@@ -20302,7 +20504,7 @@ type RegroupJob struct {
 
 func (x *RegroupJob) Reset() {
 	*x = RegroupJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20314,7 +20516,7 @@ func (x *RegroupJob) String() string {
 func (*RegroupJob) ProtoMessage() {}
 
 func (x *RegroupJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20327,7 +20529,7 @@ func (x *RegroupJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupJob.ProtoReflect.Descriptor instead.
 func (*RegroupJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *RegroupJob) GetName() string {
@@ -20410,7 +20612,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20422,7 +20624,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20435,7 +20637,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -20604,7 +20806,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20616,7 +20818,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20629,7 +20831,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -20671,7 +20873,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20683,7 +20885,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20696,7 +20898,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -20738,7 +20940,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20750,7 +20952,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20763,7 +20965,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *Concern) GetKind() string {
@@ -21678,12 +21880,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\brepeated\x18\x06 \x01(\bR\brepeated\"/\n" +
 	"\tJobChange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x10\n" +
-	"\x03how\x18\x02 \x01(\tR\x03how\"i\n" +
+	"\x03how\x18\x02 \x01(\tR\x03how\"~\n" +
 	"\rGetJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xaf\f\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\x12\x13\n" +
+	"\x04runs\x18\xac\x02 \x01(\rR\x04runs\"\xd9\f\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -21736,7 +21939,33 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vtotal_usage\x18\x8d\x01 \x01(\v2\x0f.choir.v1.UsageR\n" +
 	"totalUsage\x12/\n" +
 	"\bstanding\x18\xbe\x01 \x01(\v2\x12.choir.v1.StandingR\bstanding\x12'\n" +
-	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\x81\x01\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\x12(\n" +
+	"\x04runs\x18\xac\x02 \x03(\v2\x13.choir.v1.RunStatusR\x04runs\"\xc2\x04\n" +
+	"\tRunStatus\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x14\n" +
+	"\x05trial\x18\x03 \x01(\bR\x05trial\x12!\n" +
+	"\ffrom_attempt\x18\x04 \x01(\x04R\vfromAttempt\x12\x1d\n" +
+	"\n" +
+	"to_attempt\x18\x05 \x01(\x04R\ttoAttempt\x12\x1f\n" +
+	"\vfirst_round\x18\x06 \x01(\x04R\n" +
+	"firstRound\x12\x1d\n" +
+	"\n" +
+	"last_round\x18\a \x01(\x04R\tlastRound\x12\x18\n" +
+	"\atrained\x18\b \x01(\rR\atrained\x12\x18\n" +
+	"\aplanned\x18\t \x01(\x04R\aplanned\x12\x18\n" +
+	"\aparties\x18\n" +
+	" \x01(\rR\aparties\x12%\n" +
+	"\x05usage\x18\v \x01(\v2\x0f.choir.v1.UsageR\x05usage\x12\x18\n" +
+	"\aoutcome\x18\f \x01(\tR\aoutcome\x12\x16\n" +
+	"\x06reason\x18\r \x01(\tR\x06reason\x12&\n" +
+	"\x05cause\x18\x0e \x01(\v2\x10.choir.v1.ReasonR\x05cause\x12\x18\n" +
+	"\arelease\x18\x0f \x01(\x04R\arelease\x12\x1a\n" +
+	"\brecalled\x18\x10 \x01(\bR\brecalled\x12.\n" +
+	"\bstanding\x18\x11 \x01(\v2\x12.choir.v1.StandingR\bstanding\x127\n" +
+	"\n" +
+	"evaluation\x18\x12 \x01(\v2\x17.choir.v1.EvaluationSumR\n" +
+	"evaluation\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
@@ -22709,7 +22938,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 267)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 268)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -22853,134 +23082,135 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*JobChange)(nil),                 // 139: choir.v1.JobChange
 	(*GetJobRequest)(nil),             // 140: choir.v1.GetJobRequest
 	(*JobStatus)(nil),                 // 141: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 142: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 143: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 144: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 145: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 146: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 147: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 148: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 149: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 150: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 151: choir.v1.Policy
-	(*DecideRequest)(nil),             // 152: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 153: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 154: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 155: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 156: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 157: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 158: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 159: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 160: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 161: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 162: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 163: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 164: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 165: choir.v1.CommittedReply
-	(*Command)(nil),                   // 166: choir.v1.Command
-	(*Weights)(nil),                   // 167: choir.v1.Weights
-	(*FileWeights)(nil),               // 168: choir.v1.FileWeights
-	(*Act)(nil),                       // 169: choir.v1.Act
-	(*RestoreCluster)(nil),            // 170: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 171: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 172: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 173: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 174: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 175: choir.v1.Enrol
-	(*RenewDevice)(nil),               // 176: choir.v1.RenewDevice
-	(*ExpireDevices)(nil),             // 177: choir.v1.ExpireDevices
-	(*SubmitJob)(nil),                 // 178: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 179: choir.v1.Reads
-	(*Prices)(nil),                    // 180: choir.v1.Prices
-	(*OpenRound)(nil),                 // 181: choir.v1.OpenRound
-	(*AdmitDevices)(nil),              // 182: choir.v1.AdmitDevices
-	(*FixGroups)(nil),                 // 183: choir.v1.FixGroups
-	(*Share)(nil),                     // 184: choir.v1.Share
-	(*GroupTerms)(nil),                // 185: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 186: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 187: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 188: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 189: choir.v1.Accepted
-	(*CutRound)(nil),                  // 190: choir.v1.CutRound
-	(*Charge)(nil),                    // 191: choir.v1.Charge
-	(*CloseRound)(nil),                // 192: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 193: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 194: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 195: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 196: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 197: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 198: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 199: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 200: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 201: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 202: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 203: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 204: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 205: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 206: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 207: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 208: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 209: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 210: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 211: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 212: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 213: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 214: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 215: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 216: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 217: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 218: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 219: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 220: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 221: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 222: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 223: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 224: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 225: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 226: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 227: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 228: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 229: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 230: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 231: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 232: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 233: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 234: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 235: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 236: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 237: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 238: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 239: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 240: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 241: choir.v1.RunPlan
-	(*Review)(nil),                    // 242: choir.v1.Review
-	(*ModelReview)(nil),               // 243: choir.v1.ModelReview
-	(*Moments)(nil),                   // 244: choir.v1.Moments
-	(*ColumnReview)(nil),              // 245: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 246: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 247: choir.v1.OddNode
-	(*Condition)(nil),                 // 248: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 249: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 250: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 251: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 252: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 253: choir.v1.ModelCondition
-	(*LiveCard)(nil),                  // 254: choir.v1.LiveCard
-	(*DriftedColumn)(nil),             // 255: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 256: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 257: choir.v1.Overview
-	(*RegroupPlan)(nil),               // 258: choir.v1.RegroupPlan
-	(*RegroupJob)(nil),                // 259: choir.v1.RegroupJob
-	(*ModelOverview)(nil),             // 260: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 261: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 262: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 263: choir.v1.Concern
-	nil,                               // 264: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 265: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 266: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 267: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 268: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 269: choir.v1.OrderStatus.SkippedEntry
+	(*RunStatus)(nil),                 // 142: choir.v1.RunStatus
+	(*SlowNode)(nil),                  // 143: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 144: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 145: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 146: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 147: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 148: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 149: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 150: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 151: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 152: choir.v1.Policy
+	(*DecideRequest)(nil),             // 153: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 154: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 155: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 156: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 157: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 158: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 159: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 160: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 161: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 162: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 163: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 164: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 165: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 166: choir.v1.CommittedReply
+	(*Command)(nil),                   // 167: choir.v1.Command
+	(*Weights)(nil),                   // 168: choir.v1.Weights
+	(*FileWeights)(nil),               // 169: choir.v1.FileWeights
+	(*Act)(nil),                       // 170: choir.v1.Act
+	(*RestoreCluster)(nil),            // 171: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 172: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 173: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 174: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 175: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 176: choir.v1.Enrol
+	(*RenewDevice)(nil),               // 177: choir.v1.RenewDevice
+	(*ExpireDevices)(nil),             // 178: choir.v1.ExpireDevices
+	(*SubmitJob)(nil),                 // 179: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 180: choir.v1.Reads
+	(*Prices)(nil),                    // 181: choir.v1.Prices
+	(*OpenRound)(nil),                 // 182: choir.v1.OpenRound
+	(*AdmitDevices)(nil),              // 183: choir.v1.AdmitDevices
+	(*FixGroups)(nil),                 // 184: choir.v1.FixGroups
+	(*Share)(nil),                     // 185: choir.v1.Share
+	(*GroupTerms)(nil),                // 186: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 187: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 188: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 189: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 190: choir.v1.Accepted
+	(*CutRound)(nil),                  // 191: choir.v1.CutRound
+	(*Charge)(nil),                    // 192: choir.v1.Charge
+	(*CloseRound)(nil),                // 193: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 194: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 195: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 196: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 197: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 198: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 199: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 200: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 201: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 202: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 203: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 204: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 205: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 206: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 207: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 208: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 209: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 210: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 211: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 212: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 213: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 214: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 215: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 216: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 217: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 218: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 219: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 220: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 221: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 222: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 223: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 224: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 225: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 226: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 227: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 228: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 229: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 230: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 231: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 232: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 233: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 234: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 235: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 236: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 237: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 238: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 239: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 240: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 241: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 242: choir.v1.RunPlan
+	(*Review)(nil),                    // 243: choir.v1.Review
+	(*ModelReview)(nil),               // 244: choir.v1.ModelReview
+	(*Moments)(nil),                   // 245: choir.v1.Moments
+	(*ColumnReview)(nil),              // 246: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 247: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 248: choir.v1.OddNode
+	(*Condition)(nil),                 // 249: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 250: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 251: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 252: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 253: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 254: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 255: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 256: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 257: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 258: choir.v1.Overview
+	(*RegroupPlan)(nil),               // 259: choir.v1.RegroupPlan
+	(*RegroupJob)(nil),                // 260: choir.v1.RegroupJob
+	(*ModelOverview)(nil),             // 261: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 262: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 263: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 264: choir.v1.Concern
+	nil,                               // 265: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 266: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 267: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 268: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 269: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 270: choir.v1.OrderStatus.SkippedEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	58,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -22991,9 +23221,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	14,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	14,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	172, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	173, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	264, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	265, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -23001,11 +23231,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	37,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	38,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	40,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	248, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	249, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	35,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	39,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	246, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	247, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	41,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	41,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	41,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -23017,8 +23247,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	52,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	50,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	52,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	232, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	249, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	233, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	250, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
 	46,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	49,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	35,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
@@ -23028,8 +23258,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	34,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	33,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	35,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	240, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	240, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	241, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	241, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	35,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 48: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 49: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -23051,8 +23281,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	33,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	73,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	100, // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	240, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	240, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	241, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	241, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	79,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
 	74,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	74,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
@@ -23073,11 +23303,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	2,   // 87: choir.v1.StepTime.step:type_name -> choir.v1.Step
 	84,  // 88: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
 	85,  // 89: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	265, // 90: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	266, // 90: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	92,  // 91: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	266, // 92: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	267, // 92: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	97,  // 93: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	267, // 94: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	268, // 94: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	101, // 95: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	38,  // 96: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	99,  // 97: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -23087,10 +23317,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	41,  // 101: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
 	108, // 102: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	115, // 103: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	212, // 104: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	213, // 104: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	116, // 105: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	212, // 106: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	212, // 107: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	213, // 106: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	213, // 107: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	141, // 108: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	136, // 109: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	69,  // 110: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -23100,13 +23330,13 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	80,  // 114: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
 	138, // 115: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
 	139, // 116: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	143, // 117: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	161, // 118: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	144, // 117: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	162, // 118: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	75,  // 119: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	142, // 120: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	241, // 121: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	242, // 122: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	247, // 123: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	143, // 120: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	242, // 121: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	243, // 122: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	248, // 123: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
 	58,  // 124: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
 	58,  // 125: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
 	138, // 126: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
@@ -23115,286 +23345,291 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	87,  // 129: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
 	79,  // 130: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
 	41,  // 131: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	37,  // 132: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 133: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	76,  // 134: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	144, // 135: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	86,  // 136: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 137: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	145, // 138: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	184, // 139: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	148, // 140: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	97,  // 141: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
-	35,  // 142: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	52,  // 143: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	35,  // 144: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 145: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	161, // 146: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	161, // 147: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	160, // 148: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	159, // 149: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	157, // 150: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	251, // 151: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	44,  // 152: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	83,  // 153: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	41,  // 154: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	40,  // 155: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	37,  // 156: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	38,  // 157: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	41,  // 158: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	41,  // 159: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	33,  // 160: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	171, // 161: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	173, // 162: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	174, // 163: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	175, // 164: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	178, // 165: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	181, // 166: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	188, // 167: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	190, // 168: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	191, // 169: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	192, // 170: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	194, // 171: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	195, // 172: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	196, // 173: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	210, // 174: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	197, // 175: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	198, // 176: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	202, // 177: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	203, // 178: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	204, // 179: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	205, // 180: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	207, // 181: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	211, // 182: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	213, // 183: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	215, // 184: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	222, // 185: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	216, // 186: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	217, // 187: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	170, // 188: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	218, // 189: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	219, // 190: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	220, // 191: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	221, // 192: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	22,  // 193: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	206, // 194: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	183, // 195: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	187, // 196: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	223, // 197: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	224, // 198: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	199, // 199: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	17,  // 200: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
-	176, // 201: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
-	177, // 202: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	214, // 203: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	182, // 204: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	167, // 205: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	169, // 206: choir.v1.Command.act:type_name -> choir.v1.Act
-	167, // 207: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	82,  // 208: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	168, // 209: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	172, // 210: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	34,  // 211: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	268, // 212: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	58,  // 213: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	180, // 214: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	239, // 215: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	179, // 216: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	80,  // 217: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	35,  // 218: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 219: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	183, // 220: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	35,  // 221: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	35,  // 222: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	185, // 223: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	184, // 224: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	35,  // 225: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	35,  // 226: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	189, // 227: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	35,  // 228: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	35,  // 229: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	35,  // 230: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	76,  // 231: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	193, // 232: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	186, // 233: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	242, // 234: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	35,  // 235: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	41,  // 236: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	35,  // 237: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	75,  // 238: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	76,  // 239: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	35,  // 240: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	239, // 241: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	241, // 242: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	208, // 243: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	209, // 244: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 245: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	212, // 246: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	212, // 247: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	230, // 248: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	229, // 249: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	231, // 250: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	269, // 251: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 252: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	235, // 253: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	232, // 254: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	240, // 255: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	240, // 256: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	243, // 257: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	245, // 258: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	244, // 259: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	244, // 260: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	246, // 261: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	252, // 262: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	253, // 263: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	250, // 264: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	255, // 265: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	254, // 266: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	260, // 267: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	263, // 268: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	258, // 269: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	259, // 270: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	81,  // 271: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	81,  // 272: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	261, // 273: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	262, // 274: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	79,  // 275: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	81,  // 276: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	78,  // 277: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	81,  // 278: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 279: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 280: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 281: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 282: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 283: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	61,  // 284: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	64,  // 285: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	68,  // 286: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	71,  // 287: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	54,  // 288: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	88,  // 289: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	90,  // 290: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	93,  // 291: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	95,  // 292: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	102, // 293: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	104, // 294: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	106, // 295: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	109, // 296: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	113, // 297: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	117, // 298: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	119, // 299: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	121, // 300: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	111, // 301: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	123, // 302: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	125, // 303: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	134, // 304: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	136, // 305: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	140, // 306: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	140, // 307: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	71,  // 308: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	68,  // 309: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	146, // 310: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	149, // 311: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	127, // 312: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	129, // 313: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	236, // 314: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	133, // 315: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	132, // 316: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	131, // 317: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	69,  // 318: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	150, // 319: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	152, // 320: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	225, // 321: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	227, // 322: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	233, // 323: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 324: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 325: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 326: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 327: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	200, // 328: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 329: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	237, // 330: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 331: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 332: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 333: choir.v1.Successions.ListReplacements:input_type -> choir.v1.ReplacementsRequest
-	47,  // 334: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	154, // 335: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	69,  // 336: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	68,  // 337: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	156, // 338: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	162, // 339: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	164, // 340: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	56,  // 341: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	256, // 342: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 343: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 344: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 345: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 346: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 347: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	63,  // 348: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	65,  // 349: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	69,  // 350: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	72,  // 351: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	55,  // 352: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	89,  // 353: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	91,  // 354: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	94,  // 355: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	96,  // 356: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	103, // 357: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	105, // 358: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	107, // 359: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	110, // 360: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	114, // 361: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	118, // 362: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	120, // 363: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	122, // 364: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	112, // 365: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	124, // 366: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	126, // 367: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	135, // 368: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	137, // 369: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	141, // 370: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	141, // 371: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	72,  // 372: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	69,  // 373: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	147, // 374: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	69,  // 375: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	128, // 376: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	130, // 377: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	69,  // 378: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	72,  // 379: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	72,  // 380: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	137, // 381: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 382: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	151, // 383: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	153, // 384: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	226, // 385: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	228, // 386: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	234, // 387: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 388: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 389: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 390: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 391: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	201, // 392: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 393: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	238, // 394: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 395: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 396: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 397: choir.v1.Successions.ListReplacements:output_type -> choir.v1.ReplacementsReply
-	48,  // 398: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	155, // 399: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	70,  // 400: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	69,  // 401: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	158, // 402: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	163, // 403: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	165, // 404: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	57,  // 405: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	257, // 406: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	343, // [343:407] is the sub-list for method output_type
-	279, // [279:343] is the sub-list for method input_type
-	279, // [279:279] is the sub-list for extension type_name
-	279, // [279:279] is the sub-list for extension extendee
-	0,   // [0:279] is the sub-list for field type_name
+	142, // 132: choir.v1.JobStatus.runs:type_name -> choir.v1.RunStatus
+	87,  // 133: choir.v1.RunStatus.usage:type_name -> choir.v1.Usage
+	41,  // 134: choir.v1.RunStatus.cause:type_name -> choir.v1.Reason
+	79,  // 135: choir.v1.RunStatus.standing:type_name -> choir.v1.Standing
+	76,  // 136: choir.v1.RunStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	37,  // 137: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 138: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	76,  // 139: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	145, // 140: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	86,  // 141: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 142: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	146, // 143: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	185, // 144: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	149, // 145: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	97,  // 146: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
+	35,  // 147: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	52,  // 148: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	35,  // 149: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 150: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	162, // 151: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	162, // 152: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	161, // 153: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	160, // 154: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	158, // 155: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	252, // 156: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	44,  // 157: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	83,  // 158: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	41,  // 159: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	40,  // 160: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	37,  // 161: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	38,  // 162: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	41,  // 163: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	41,  // 164: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	33,  // 165: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	172, // 166: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	174, // 167: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	175, // 168: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	176, // 169: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	179, // 170: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	182, // 171: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	189, // 172: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	191, // 173: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	192, // 174: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	193, // 175: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	195, // 176: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	196, // 177: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	197, // 178: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	211, // 179: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	198, // 180: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	199, // 181: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	203, // 182: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	204, // 183: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	205, // 184: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	206, // 185: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	208, // 186: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	212, // 187: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	214, // 188: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	216, // 189: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	223, // 190: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	217, // 191: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	218, // 192: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	171, // 193: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	219, // 194: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	220, // 195: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	221, // 196: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	222, // 197: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	22,  // 198: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	207, // 199: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	184, // 200: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	188, // 201: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	224, // 202: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	225, // 203: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	200, // 204: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	17,  // 205: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
+	177, // 206: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	178, // 207: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	215, // 208: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	183, // 209: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	168, // 210: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	170, // 211: choir.v1.Command.act:type_name -> choir.v1.Act
+	168, // 212: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	82,  // 213: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	169, // 214: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	173, // 215: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	34,  // 216: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	269, // 217: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	58,  // 218: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	181, // 219: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	240, // 220: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	180, // 221: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	80,  // 222: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	35,  // 223: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 224: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	184, // 225: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	35,  // 226: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	35,  // 227: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	186, // 228: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	185, // 229: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	35,  // 230: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	35,  // 231: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	190, // 232: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	35,  // 233: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	35,  // 234: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	35,  // 235: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	76,  // 236: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	194, // 237: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	187, // 238: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	243, // 239: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	35,  // 240: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	41,  // 241: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	35,  // 242: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	75,  // 243: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	76,  // 244: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	35,  // 245: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	240, // 246: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	242, // 247: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	209, // 248: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	210, // 249: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 250: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	213, // 251: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	213, // 252: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	231, // 253: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	230, // 254: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	232, // 255: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	270, // 256: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 257: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	236, // 258: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	233, // 259: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	241, // 260: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	241, // 261: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	244, // 262: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	246, // 263: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	245, // 264: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	245, // 265: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	247, // 266: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	253, // 267: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	254, // 268: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	251, // 269: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	256, // 270: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	255, // 271: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	261, // 272: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	264, // 273: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	259, // 274: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	260, // 275: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	81,  // 276: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	81,  // 277: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	262, // 278: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	263, // 279: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	79,  // 280: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	81,  // 281: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	78,  // 282: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	81,  // 283: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 284: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 285: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 286: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 287: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 288: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	61,  // 289: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	64,  // 290: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	68,  // 291: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	71,  // 292: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	54,  // 293: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	88,  // 294: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	90,  // 295: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	93,  // 296: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	95,  // 297: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	102, // 298: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	104, // 299: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	106, // 300: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	109, // 301: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	113, // 302: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	117, // 303: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	119, // 304: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	121, // 305: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	111, // 306: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	123, // 307: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	125, // 308: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	134, // 309: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	136, // 310: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	140, // 311: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	140, // 312: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	71,  // 313: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	68,  // 314: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	147, // 315: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	150, // 316: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	127, // 317: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	129, // 318: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	237, // 319: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	133, // 320: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	132, // 321: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	131, // 322: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	69,  // 323: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	151, // 324: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	153, // 325: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	226, // 326: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	228, // 327: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	234, // 328: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 329: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 330: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 331: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 332: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	201, // 333: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 334: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	238, // 335: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 336: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 337: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 338: choir.v1.Successions.ListReplacements:input_type -> choir.v1.ReplacementsRequest
+	47,  // 339: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	155, // 340: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	69,  // 341: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	68,  // 342: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	157, // 343: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	163, // 344: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	165, // 345: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	56,  // 346: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	257, // 347: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 348: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 349: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 350: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 351: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 352: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	63,  // 353: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	65,  // 354: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	69,  // 355: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	72,  // 356: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	55,  // 357: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	89,  // 358: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	91,  // 359: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	94,  // 360: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	96,  // 361: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	103, // 362: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	105, // 363: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	107, // 364: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	110, // 365: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	114, // 366: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	118, // 367: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	120, // 368: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	122, // 369: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	112, // 370: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	124, // 371: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	126, // 372: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	135, // 373: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	137, // 374: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	141, // 375: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	141, // 376: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	72,  // 377: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	69,  // 378: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	148, // 379: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	69,  // 380: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	128, // 381: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	130, // 382: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	69,  // 383: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	72,  // 384: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	72,  // 385: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	137, // 386: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 387: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	152, // 388: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	154, // 389: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	227, // 390: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	229, // 391: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	235, // 392: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 393: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 394: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 395: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 396: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	202, // 397: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 398: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	239, // 399: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 400: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 401: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 402: choir.v1.Successions.ListReplacements:output_type -> choir.v1.ReplacementsReply
+	48,  // 403: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	156, // 404: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	70,  // 405: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	69,  // 406: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	159, // 407: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	164, // 408: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	166, // 409: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	57,  // 410: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	258, // 411: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	348, // [348:412] is the sub-list for method output_type
+	284, // [284:348] is the sub-list for method input_type
+	284, // [284:284] is the sub-list for extension type_name
+	284, // [284:284] is the sub-list for extension extendee
+	0,   // [0:284] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -23423,7 +23658,7 @@ func file_choir_v1_choir_proto_init() {
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[163].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[164].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -23476,7 +23711,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   267,
+			NumMessages:   268,
 			NumExtensions: 0,
 			NumServices:   21,
 		},
