@@ -74,7 +74,7 @@ func TestConsolePages(t *testing.T) {
 			for path, want := range map[string]string{
 				"/": "<h1>Overview", "/cluster": "3 coordinators, 3 reachable", "/nodes": "hostile",
 				"/nodes/hostile": "&lt;script&gt;", "/jobs": ">job</a>",
-				"/jobs/job": "statistics",
+				"/jobs/job/runs/1": "statistics",
 				"/releases": "Nothing has been published yet", "/records": "genesis",
 				"/records/0": f.root.Fingerprint(),
 			} {

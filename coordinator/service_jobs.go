@@ -28,7 +28,11 @@ func (c operatorsService) ListJobs(
 	for _, name := range names {
 		jobs = append(jobs, s.Jobs[name])
 	}
-	return &choirv1.ListJobsReply{Jobs: c.statuses(ctx, s, jobs...), NextPageToken: next}, nil
+	statuses := c.statuses(ctx, s, jobs...)
+	for i, j := range jobs {
+		statuses[i].Runs = s.RunStatuses(j, 1)
+	}
+	return &choirv1.ListJobsReply{Jobs: statuses, NextPageToken: next}, nil
 }
 
 // ControlJob pauses, resumes, stops or continues a job. The action takes effect between two steps

@@ -80,7 +80,7 @@ func TestPartiesGuide(t *testing.T) {
 for party in north south west; do on $party; mv "$site/$party.csv" orders.csv; done`
 	const after = `grep -q 'confidence interval' compare-west-returns.html
 on organiser
-choir job show returns | grep '3 of 3 survived'
+choir job show returns --rounds | grep '3 of 3 survived'
 await 'returns .*AUC' choir status --check`
 	followOnMachines(t, "parties", before, after, func(block string) string {
 		if !strings.Contains(block, "At each party") {
@@ -107,7 +107,7 @@ on office; export CHOIR_CONTEXT=$PWD/office-context
 for node in east north-2 south-2 west; do await "^$node +present" choir cluster nodes; done
 await resting choir job list
 choir job continue returned
-await 'evaluate +closed +4 +4' choir job show returned`
+await 'evaluate +closed +4 +4' choir job show returned --rounds`
 	const secret = ` --passphrase-file "$site/secret"`
 	server := regexp.MustCompile(`"c(\d)\.example:7100", listen: ":7100"`)
 	followOnMachines(t, "grow", before, after, func(block string) string {

@@ -47,8 +47,8 @@ func TestTrainerSettingsAndMetrics(t *testing.T) {
 	lacks(s.prints("job watch plain", "release 1", "by the trainers: f1 7.000",
 		"loss 0.250 before the round; trainers: f1 7.000, nodes of 3.000, train.round -2.000"),
 		"accuracy", "alone")
-	s.prints("job show plain", `{"factor":3,"off":false,"on":true,"text":"3"}`, "up to 64 custom metrics",
-		"train.round -1.000")
+	s.prints("job show plain --rounds", `{"factor":3,"off":false,"on":true,"text":"3"}`,
+		"up to 64 custom metrics", "train.round -1.000")
 	s.prints("job show plain -o json", `"f1":7`, `"train.round":-2`)
 	s.prints("node status --config n1.yaml", "metrics alone, f1, nodes of, train.round are sent to",
 		`"bad\nname" were dropped`)

@@ -127,7 +127,7 @@ func TestTermsReadTheSameEverywhere(t *testing.T) {
 			"for model m", "Nodes: those whose region is eu or us; each round waits for 3 updates; minimum cohort 2",
 			"Rounds: at most 1, plus more", "Recurrence: every 24h;",
 			"Protection: no differential privacy; unmasked updates", "End date: 2041-01-01")
-		_, console, _ := strings.Cut(l.console("/jobs/j"), "<h2>Job terms</h2>")
+		_, console, _ := strings.Cut(l.console("/jobs/j"), "<summary>Job terms</summary>")
 		_, report, _ := strings.Cut(l.report(""), "<h3>j</h3>")
 		for where, shown := range map[string][]string{
 			"job show":    lines(l.choir("job show j"), terminal),

@@ -30,7 +30,7 @@ func maskingOf(r *state.Round) *groups.Attempt {
 	return a
 }
 
-// groupsBody is the data for the table of secure aggregation groups on a job's page. It describes
+// groupsBody is the data for the table of secure aggregation groups on a run's page. It describes
 // the latest attempt in which groups were formed.
 type groupsBody struct {
 	Round uint64
@@ -50,8 +50,8 @@ const shownGroups = 20
 
 // latestGroups returns the groups of the latest attempt that formed groups, or nil if there is
 // none. Groups with the most missing members come first.
-func latestGroups(j *state.Job) *groupsBody {
-	for _, r := range slices.Backward(j.Rounds) {
+func latestGroups(attempts []*state.Round) *groupsBody {
+	for _, r := range slices.Backward(attempts) {
 		a := maskingOf(r)
 		if a == nil || len(a.Groups) == 0 {
 			continue

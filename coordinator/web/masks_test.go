@@ -12,7 +12,7 @@ import (
 
 func TestMaskedRoundsAreShown(t *testing.T) {
 	s := site(t)
-	never(t, page(t, s, "/jobs/purchase"), "Secure aggregation groups of round")
+	never(t, page(t, s, "/jobs/purchase/runs/1"), "Secure aggregation groups of round")
 	whole := state.Group{Members: []string{"a", "b", "c"}, Size: 3, Threshold: 3, Sharers: 7,
 		Survivors: 7}
 	short := state.Group{Members: []string{"d", "e", hostile, "g"}, Size: 4, Threshold: 3,
@@ -21,8 +21,9 @@ func TestMaskedRoundsAreShown(t *testing.T) {
 	rounds[2].Masks = &state.Masks{Void: true, Groups: []state.Group{whole}}
 	rounds[3].Masks = &state.Masks{Step: choirv1.Step_STEP_INPUT,
 		Groups: append(slices.Repeat([]state.Group{whole}, 99), short)}
-	body := page(t, s, "/jobs/purchase")
-	want(t, body, "step input", ">void<", "1 group, threshold 3, 3 of 3 survived",
+	body := page(t, s, "/jobs/purchase/runs/1")
+	want(t, page(t, s, "/jobs/purchase"), "step input")
+	want(t, body, ">void<", "1 group, threshold 3, 3 of 3 survived",
 		"100 groups, threshold 3, 299 of 301 survived", `data-name="Group">100<`, ", g</small>",
 		"not yet", "80 more groups")
 	never(t, body, hostile)

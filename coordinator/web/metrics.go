@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
 	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // metricValue is one formatted model metric.
@@ -88,6 +89,16 @@ func primaryMetric(labelTask task.Task, e state.Evaluation) metricValue {
 		return all[len(all)-1]
 	}
 	return all[0]
+}
+
+// startEvaluation returns the metrics that nodes measured in a closed training round. They describe
+// the model from before that round's training. It returns false if the round has no such metrics.
+func startEvaluation(r *state.Round) (state.Evaluation, bool) {
+	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Phase != state.PhaseClosed ||
+		len(r.Evaluation) == 0 || r.Evaluation[0].Examples == 0 {
+		return state.Evaluation{}, false
+	}
+	return r.Evaluation[0], true
 }
 
 // latestEvaluation returns the newest evaluation in rounds, or the zero value if there is none.

@@ -127,7 +127,7 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	layout := template.Must(theme.New("layout.html").Funcs(templateFuncs).ParseFS(files,
 		"files/layout.html"))
 	for _, page := range []string{"overview", "cluster", "nodes", "node", "jobs", "job", "releases",
-		"release", "records", "record", "officer", "periods", "missing"} {
+		"release", "records", "record", "officer", "periods", "missing", "run"} {
 		c.pages[page] = template.Must(template.Must(layout.Clone()).ParseFS(files, "files/"+page+".html"))
 	}
 	mux := http.NewServeMux()
@@ -139,6 +139,7 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	mux.HandleFunc("GET /nodes/{node}", c.page(c.node))
 	mux.HandleFunc("GET /jobs", c.page(jobs))
 	mux.HandleFunc("GET /jobs/{job}", c.page(c.job))
+	mux.HandleFunc("GET /jobs/{job}/runs/{run}", c.page(run))
 	mux.HandleFunc("GET /releases", c.page(releases))
 	mux.HandleFunc("GET /releases/{model}/{version}", c.page(c.release))
 	mux.HandleFunc("GET /officer", c.page(c.officer))

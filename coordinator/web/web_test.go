@@ -192,10 +192,11 @@ func TestNodesPageShowsSpentEpsilon(t *testing.T) {
 
 func TestJobPage(t *testing.T) {
 	want(t, page(t, site(t), "/jobs"), "1 job", `href="/jobs/purchase"`, "2 of 5",
-		"training round 3, 1 of 2 updates accepted, attempt 2", "0.912", "shop 1")
-	body := page(t, site(t), "/jobs/purchase")
-	want(t, body, "running", "too few updates", "attempt 2", "0.912", "0.250", "0.700", "32 16",
-		"at most 1m30s", "1 or 2",
+		"shop 1")
+	want(t, page(t, site(t), "/jobs/purchase"), "training round, 1 of 2 updates accepted, attempt 2",
+		"32 16", "at most 1m30s", "1 or 2", "choir job pause purchase", `href="/jobs/purchase/runs/1"`)
+	body := page(t, site(t), "/jobs/purchase/runs/1")
+	want(t, body, "running", "too few updates", "attempt 2", "0.912", "0.250", "0.700",
 		`<a href="/nodes/n2">n2</a></td>`, audit.ReasonShape, "4 rejected updates in older rounds",
 		`aria-label="AUC on the nodes`)
 	if rounds := regexp.MustCompile(`data-name="Round">(\d)`).FindAllStringSubmatch(body,
@@ -207,10 +208,9 @@ func TestJobPage(t *testing.T) {
 func TestAJobShowsTheMetricOfItsRelease(t *testing.T) {
 	s := site(t)
 	s.state.Releases["shop"][0].Variants[0].Evaluation.AUC = 934_500
-	want(t, page(t, s, "/jobs"), "0.934<small>AUC of release 1<")
-	want(t, page(t, s, "/jobs/purchase"), "AUC of release 1</dt><dd>0.934<")
-	s.state.Jobs["purchase"].Release = 0
-	want(t, page(t, s, "/jobs/purchase"), "AUC before round 2</dt><dd>0.912<")
+	s.state.Jobs["purchase"].State = state.JobFinished
+	want(t, page(t, s, "/jobs"), "AUC 0.934")
+	want(t, page(t, s, "/jobs/purchase"), "Validation AUC</dt><dd>0.934 ")
 }
 
 // A release without any published variant is shown as withheld, with the reason.
@@ -222,7 +222,7 @@ func TestWithheldRelease(t *testing.T) {
 		Evaluation: state.Evaluation{Examples: 8}}}
 	for _, target := range []string{"/jobs", "/jobs/purchase"} {
 		body := page(t, s, target)
-		want(t, body, "nothing was published: one class")
+		want(t, body, ">held<", "one class")
 		never(t, body, "shop 1", "AUC on the nodes")
 	}
 	want(t, page(t, s, "/releases/shop/1"), `<td class="n none" data-name="AUC"><span>–</span>`)
@@ -239,7 +239,7 @@ func TestJobPageSaysWhoIsLeftOut(t *testing.T) {
 	f := site(t)
 	never(t, page(t, f, "/jobs/purchase"), "is excluded")
 	want(t, page(t, attending{f}, "/jobs/purchase"), "waits for nodes",
-		"n4</a> is excluded: the node has no data")
+		"1 node is excluded", "n4</a></dt><dd>the node has no data")
 }
 
 // trying is a source with a canary release.
@@ -274,7 +274,7 @@ func TestCanaryOnItsPage(t *testing.T) {
 func TestYoungJob(t *testing.T) {
 	s := site(t)
 	s.state.Jobs["purchase"].Rounds = nil
-	body := page(t, s, "/jobs/purchase")
+	body := page(t, s, "/jobs/purchase/runs/1")
 	want(t, body, "No round has started")
 	never(t, body, "<svg")
 }
@@ -290,7 +290,8 @@ func TestReleasePages(t *testing.T) {
 func TestNothingBecomesMarkup(t *testing.T) {
 	s := site(t)
 	j := s.state.Jobs["purchase"]
-	j.Reason, j.Rounds[2].Reason = hostile, hostile
+	j.State, j.Reason, j.Rounds[2].Reason = state.JobFailed, hostile, hostile
+	never(t, page(t, s, "/jobs/purchase/runs/1"), "<script")
 	s.state.Coordinators[0].Address, s.cluster.Leader = hostile, hostile
 	for _, target := range []string{"/", "/nodes", "/jobs", "/jobs/purchase", "/releases",
 		"/releases/shop/1", "/records", "/records/0", "/records/1"} {

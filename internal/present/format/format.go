@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 )
 
 // Integer is the set of integer types that choir uses for sizes and counts.
@@ -65,3 +66,16 @@ var zeroUnits = regexp.MustCompile(`\b(\d+h)0m0s\b|\b((?:\d+h)?\d+m)0s\b`)
 
 // ShortDurations removes trailing zero units from the durations in a text: 24h0m0s becomes 24h.
 func ShortDurations(text string) string { return zeroUnits.ReplaceAllString(text, "$1$2") }
+
+// Shorten cuts a text after at most n characters, between words if possible, and marks the cut.
+func Shorten(text string, n int) string {
+	letters := []rune(text)
+	if len(letters) <= n {
+		return text
+	}
+	text = string(letters[:n])
+	if i := strings.LastIndexByte(text, ' '); i > 0 {
+		text = text[:i+1]
+	}
+	return text + "…"
+}

@@ -2,12 +2,12 @@
 package runs
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"strings"
 	"time"
 
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/timing"
 	"choir.example/internal/reasons"
@@ -119,11 +119,15 @@ func (r Run) briefReason() string {
 		return "clearly worse than the served model"
 	}
 	text, _, _ := strings.Cut(r.Reason, "; ")
-	if letters := []rune(text); len(letters) > maxBriefReason {
-		text = string(letters[:maxBriefReason])
-		return cmp.Or(text[:strings.LastIndexByte(text, ' ')+1], text) + "…"
+	return format.Shorten(text, maxBriefReason)
+}
+
+// Tone returns the CSS class that colours the outcome; see package theme.
+func (r Run) Tone() string {
+	if r.Outcome == "held" || r.Outcome == "overtaken" {
+		return "warning"
 	}
-	return text
+	return r.Outcome
 }
 
 func positive[N uint32 | uint64](n N) string {

@@ -19,11 +19,18 @@ const pageSize = 8192
 func Get(
 	ctx context.Context, c choirv1.OperatorsClient, name string, last int,
 ) (*choirv1.JobStatus, error) {
+	return GetWithRuns(ctx, c, name, last, 0)
+}
+
+// GetWithRuns is like Get, but also requests the given number of the job's latest runs.
+func GetWithRuns(
+	ctx context.Context, c choirv1.OperatorsClient, name string, last int, runs uint32,
+) (*choirv1.JobStatus, error) {
 	page := uint32(pageSize)
 	if last > 0 {
 		page = uint32(min(last, pageSize))
 	}
-	s, err := c.GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: page})
+	s, err := c.GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: page, Runs: runs})
 	if err != nil {
 		return nil, err
 	}

@@ -2,9 +2,11 @@ package jobcmd
 
 import (
 	"context"
+	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/present/runs"
 	"choir.example/internal/present/timing"
 	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
@@ -27,6 +29,20 @@ type jobRow struct {
 	// Usage is the duration and network traffic of the job's current or last run. It is nil if they
 	// were not measured.
 	Usage *timing.Usage `json:"usage,omitempty"`
+
+	run string
+}
+
+// latestRunText returns the number of a job's latest run, with its progress if it has not ended.
+func latestRunText(j *choirv1.JobStatus) string {
+	if len(j.Runs) == 0 { // an older coordinator
+		return fmt.Sprint("round ", j.Round)
+	}
+	r := runs.Of(j.Runs)[0]
+	if r.Planned == 0 {
+		return fmt.Sprint(r.Number)
+	}
+	return fmt.Sprintf("%d (%s rounds)", r.Number, r.Cells().Rounds)
 }
 
 // Run lists jobs.
@@ -35,13 +51,13 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		Key: "jobs", EmptyText: "no jobs", Get: (*client.Federation).Jobs,
 		Row: func(j *choirv1.JobStatus) jobRow {
 			return jobRow{j.Name, j.State, reasonpb.Of(j).String(), j.Round, j.Release,
-				timing.UsageOf(j.Usage)}
+				timing.UsageOf(j.Usage), latestRunText(j)}
 		},
-		Head: []string{"JOB", "STATE", "ROUND", "RELEASE", "STARTED", "DURATION", "UP", "DOWN",
+		Head: []string{"JOB", "STATE", "RUN", "RELEASE", "STARTED", "DURATION", "UP", "DOWN",
 			"REASON"},
 		Cells: func(j jobRow) []any {
 			started, took, up, down := j.Usage.Cells()
-			return []any{j.Name, j.State, j.Round, j.Release, started, took, up, down, j.Reason}
+			return []any{j.Name, j.State, j.run, j.Release, started, took, up, down, j.Reason}
 		},
 	}.Print(ctx, t, c.ListFlags)
 	return err

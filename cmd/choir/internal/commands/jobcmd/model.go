@@ -83,7 +83,7 @@ func findRoundWithModel(s *choirv1.JobStatus, number uint64) (*choirv1.RoundStat
 		}
 		return r, nil
 	}
-	hint := fmt.Sprintf("run choir job show %s to list its rounds", s.Name)
+	hint := fmt.Sprintf("run choir job show %s --rounds to list its rounds", s.Name)
 	if number == 0 {
 		return nil, usererr.WithHint(fmt.Errorf("job %s has not completed a training round yet",
 			s.Name), hint)

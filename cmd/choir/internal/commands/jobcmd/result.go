@@ -28,7 +28,7 @@ func (v *jobView) endText() []string {
 // failureHint returns the hint for a job that did not finish.
 func (v *jobView) failureHint() string {
 	if !v.why.Has(reasons.TrainingDiverged) && !v.why.Has(reasons.StepDiverged) {
-		return "run choir job show " + v.Name + " to see its rounds"
+		return "run choir job show " + v.Name + " --rounds to see its rounds"
 	}
 	hint := "submit the job under another name; " + stopping.DivergenceHint
 	if v.BestRound > 0 {

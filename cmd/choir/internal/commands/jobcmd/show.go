@@ -1,6 +1,7 @@
 package jobcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -8,8 +9,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/runs"
 	"choir.example/internal/present/timing"
 	"choir.example/internal/rpc/jobwatch"
 	"choir.example/internal/usererr"
@@ -21,15 +24,36 @@ import (
 type showCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name string `arg:"" help:"The job's name." identifier:""`
-	Last *int   `help:"Show only the last N round attempts; 0 shows all stored attempts. A recurring job stores at least its last 512; earlier ones are in the audit log. Default: 100 in a table, all in JSON." placeholder:"N"`
+	Name   string  `arg:"" help:"The job's name." identifier:""`
+	Runs   *uint32 `help:"Show the last N runs; 0 shows all stored runs, of which a job keeps 1,000. Default: 10 in a table, all in JSON." placeholder:"N"`
+	Rounds bool    `help:"Show rounds and timings instead of runs."`
+	Last   *int    `help:"Like --rounds, but show the last N round attempts; 0 shows all stored attempts. A recurring job stores at least its last 512; earlier ones are in the audit log. Default: 100 in a table, all in JSON." placeholder:"N"`
 }
 
-// defaultTableRounds is the number of round attempts that the table shows by default.
-const defaultTableRounds = 100
+// The numbers of runs and round attempts that the tables show by default.
+const (
+	defaultTableRuns   = 10
+	defaultTableRounds = 100
+)
 
 // Help returns the detailed text for --help.
-func (showCommand) Help() string { return "Example: choir job show purchase --last 10" }
+func (showCommand) Help() string { return "Example: choir job show purchase --runs 30" }
+
+// showsRounds reports whether the flags ask for the table of rounds.
+func (c *showCommand) showsRounds() bool { return c.Rounds || c.Last != nil }
+
+// maxRuns returns the number of runs to show.
+func (c *showCommand) maxRuns() uint32 {
+	switch {
+	case c.Runs != nil:
+		return cmp.Or(*c.Runs, runs.All)
+	case c.JSON():
+		return runs.All
+	case c.showsRounds():
+		return 0
+	}
+	return defaultTableRuns
+}
 
 // maxAttempts returns the number of round attempts to show; 0 means all.
 func (c *showCommand) maxAttempts() int {
@@ -51,7 +75,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	s, err := jobwatch.Get(ctx, f.Operators(), c.Name, c.maxAttempts())
+	s, err := jobwatch.GetWithRuns(ctx, f.Operators(), c.Name, c.maxAttempts(), c.maxRuns())
 	if err != nil {
 		return client.JobError(c.Name, err)
 	}
@@ -66,50 +90,65 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, v)
 	}
-	fmt.Fprintf(t.Out, "%s: %s, last trained in round %d%s%s\n", v.Name, v.State, v.Round,
+	return c.print(t.Out, &v, s)
+}
+
+func (c *showCommand) print(out io.Writer, v *jobView, s *choirv1.JobStatus) error {
+	fmt.Fprintf(out, "%s: %s, last trained in round %d%s%s\n", v.Name, v.State, v.Round,
 		parenthesized(v.Reason), v.releaseText())
+	if err := v.printRuns(out); err != nil {
+		return err
+	}
+	var timings []string
+	withRounds := c.showsRounds() || v.Runs == nil // older coordinators send no runs
+	if withRounds {
+		timings = timing.Lines(s)
+	}
 	if v.Terms != nil {
-		fmt.Fprint(t.Out, v.Terms)
+		fmt.Fprint(out, v.Terms)
 	} else if s.Terms != "" { // older coordinators send at most a text summary of the terms
-		fmt.Fprintln(t.Out, s.Terms)
+		fmt.Fprintln(out, s.Terms)
 	}
 	if v.ApprovedBy != "" {
-		fmt.Fprintln(t.Out, "approved by officer", v.ApprovedBy)
+		fmt.Fprintln(out, "approved by officer", v.ApprovedBy)
 	}
 	if v.Update != nil {
-		fmt.Fprintln(t.Out, "an update is pending:")
-		v.Update.print(t.Out)
+		fmt.Fprintln(out, "an update is pending:")
+		v.Update.print(out)
 	}
 	if v.Epsilon > 0 {
-		fmt.Fprintln(t.Out, v.epsilonText())
+		fmt.Fprintln(out, v.epsilonText())
 	}
 	if v.Plan != nil {
-		fmt.Fprintln(t.Out, "settings:", v.Plan)
+		fmt.Fprintln(out, "settings:", v.Plan)
 	}
 	for _, line := range slices.Concat(v.Run.text(), v.endText(), v.Standing.Brief(), v.Share.text(),
-		timing.Lines(s), v.stepText(), v.stragglersText()) {
-		fmt.Fprintln(t.Out, line)
+		timings, v.stepText(), v.stragglersText()) {
+		fmt.Fprintln(out, line)
 	}
 	for _, f := range v.TrainerFailures {
-		fmt.Fprintln(t.Out, f)
+		fmt.Fprintln(out, f)
 	}
 	for _, n := range v.LeftOut {
-		fmt.Fprintf(t.Out, "%s is excluded: %s\n", n.Node, n.Reason)
+		fmt.Fprintf(out, "%s is excluded: %s\n", n.Node, n.Reason)
 	}
 	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Cut > 0 }); i >= 0 {
-		fmt.Fprintf(t.Out,
+		fmt.Fprintf(out,
 			"compression.range has been too small since round %d: %.3g %% of the updates' coordinates "+
 				"were clipped in that round; set a larger range\n",
 			v.Rounds[i].Round, 100*v.Rounds[i].Cut)
 	}
 	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Erased > 0 }); i >= 0 {
-		fmt.Fprintln(t.Out, v.Rounds[i].zeroedText())
+		fmt.Fprintln(out, v.Rounds[i].zeroedText())
+	}
+	if !withRounds {
+		return nil
 	}
 	if s.Earlier > 0 {
-		fmt.Fprintf(t.Out, "%d earlier round attempts are not shown; use --last 0 to show them\n",
+		fmt.Fprintf(out, "%d earlier round attempts are not shown; use --last 0 to show them\n",
 			s.Earlier)
 	}
-	return v.printRounds(t.Out)
+	return v.printRounds(out)
 }
 
 // termsOf reconstructs a job's terms from the audit records in the job's status. It returns nil if
@@ -121,6 +160,31 @@ func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
 			"upgrade choir on this machine")
 	}
 	return oversight.TermsOf(records, s.Name), nil
+}
+
+// printRuns prints a table with one row per run, if there are any.
+func (v *jobView) printRuns(out io.Writer) error {
+	if v.Runs == nil {
+		return nil
+	}
+	tab := cli.NewTable("RUN", "TIME (UTC)", "ROUNDS", "PARTIES", "VALIDATION", "BASELINE", "OUTCOME",
+		"RELEASE", "REASON")
+	for _, r := range v.Runs {
+		c, name := r.Cells(), fmt.Sprint(r.Number)
+		if r.Trial {
+			name += " (trial)"
+		}
+		tab.Add(name, c.Time, c.Rounds, c.Parties, c.Metric, c.Baseline, c.Outcome, c.Release,
+			string(format.ShowBidi([]byte(c.Reason))))
+	}
+	fmt.Fprintln(out)
+	err := tab.Print(out, "")
+	more := "use --rounds for rounds and timings"
+	if v.Runs[0].Number > 1 {
+		more += ", or --runs 0 for all stored runs"
+	}
+	fmt.Fprintf(out, "%s\n\n", more)
+	return err
 }
 
 // printRounds prints a table with one row per attempt. The columns for times, groups and trainer

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/runs"
 	"choir.example/internal/present/schemafit"
 	"choir.example/internal/present/timing"
 	"choir.example/internal/reasons"
@@ -28,6 +29,7 @@ type jobView struct {
 	Round   uint64         `json:"round"`
 	Release uint64         `json:"release,omitempty"`
 	Rounds  []roundView    `json:"rounds"`
+	Runs    []runs.Run     `json:"runs,omitempty"` // only choir job show requests them
 	LeftOut []excludedNode `json:"left_out,omitempty"`
 
 	Slow []straggler `json:"slow,omitempty"` // the slowest nodes of the open round
@@ -143,7 +145,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	}
 	v.Slow, v.SlowNodes = newStragglers(s), s.SlowNodes
 	v.Share, v.Run, v.Fit = newMaxShareView(s), newRunView(s), schemafit.Of(s.Review, s.OddNodes)
-	v.TrainerFailures = newTrainerFailures(s)
+	v.TrainerFailures, v.Runs = newTrainerFailures(s), runs.Of(s.Runs)
 	v.Usage, v.TotalUsage = timing.UsageOf(s.Usage), timing.UsageOf(s.TotalUsage)
 	v.Variants = view.Variants(s.Variants)
 	if view.AnyPublished(v.Variants) {

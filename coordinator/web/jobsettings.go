@@ -1,0 +1,103 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/job/jobspec"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// fact is a labelled value in a list of settings.
+type fact struct{ Name, Value string }
+
+// factsOf returns the job settings that the job page shows.
+func factsOf(spec *choirv1.JobSpec) []fact {
+	fs := append([]fact{{"Model", spec.Model}}, trainingOf(spec)...)
+	fs = append(fs, []fact{
+		{"Goal", formatGoal(spec.Goal)},
+		{"Minimum cohort", plural(spec.MinimumCohort, "node", "nodes")},
+		{"Attempt duration", "at most " + formatDuration(spec.DurationMs)},
+		{"Attempts per round", fmt.Sprintf("at most %d", spec.MaxAttempts)},
+		{"Weight cap", formatNumber(spec.WeightCap)},
+		{"Maximum rounds per node", formatLimit(spec.BudgetRounds)},
+	}...)
+	if spec.OverSelectionPercent > 0 {
+		fs = append(fs, fact{"Over-selection", fmt.Sprintf("%d %%", spec.OverSelectionPercent)})
+	}
+	if spec.MinimumExamples > 0 {
+		fs = append(fs, fact{"Minimum examples per node", formatNumber(spec.MinimumExamples)})
+	}
+	for _, m := range spec.Where {
+		fs = append(fs, fact{"Nodes whose label " + m.Label + " is", strings.Join(m.Values, " or ")})
+	}
+	return fs
+}
+
+// trainingOf returns a job's training settings.
+func trainingOf(spec *choirv1.JobSpec) []fact {
+	if jobspec.IsQuery(spec) {
+		return []fact{{"Training", "none: the job is a query"}}
+	}
+	s, err := jobspec.Settings(spec)
+	if err != nil {
+		return []fact{{"Training", err.Error()}}
+	}
+	architecture := fmt.Sprintf("%d layers", len(s.Architecture.Layers))
+	if s.Architecture.Name != "" {
+		architecture = strings.TrimSpace(s.Architecture.Name + " " + strings.Trim(fmt.Sprint(s.Architecture.Hidden), "[]"))
+	}
+	local, compression := s.Local, s.Compression
+	if len(spec.Algorithm) > 0 {
+		local, compression = local.WithDefaults(), compression.WithDefaults()
+	}
+	grid := fact{"Update value range", fmt.Sprintf("±%g", compression.Range)}
+	if compression.Codec != "" {
+		grid = fact{"Codec", compression.Codec}
+	}
+	training := plural(uint32(local.Epochs), "epoch", "epochs")
+	if local.Steps > 0 {
+		training = plural(uint32(local.Steps), "step", "steps")
+	}
+	training += fmt.Sprintf(", batch size %d, learning rate %g", local.Batch, local.LearningRate)
+	if local.RoundDecay > 0 {
+		training += fmt.Sprintf(", multiplied by %g after each round", local.RoundDecay)
+	}
+	return []fact{
+		{"Architecture", architecture},
+		{"Local training", training},
+		{"Strategy", cmp.Or(s.Strategy.Name, "fedavg")},
+		{"Aggregation rule", cmp.Or(s.Robust.Rule, "mean")},
+		grid,
+		{"Clip norm", orZero(s.Privacy.Clip, "none")},
+	}
+}
+
+func orNone(s, none string) string {
+	if s == "" {
+		return none
+	}
+	return s
+}
+
+func orZero(v float64, zero string) string {
+	if v == 0 {
+		return zero
+	}
+	return fmt.Sprintf("%g", v)
+}
+
+func formatGoal(goal uint32) string {
+	if goal == 0 {
+		return "one update from every enrolled node"
+	}
+	return plural(goal, "update", "updates") + " per round"
+}
+
+func formatLimit(n uint32) string {
+	if n == 0 {
+		return "no limit"
+	}
+	return formatNumber(n)
+}
