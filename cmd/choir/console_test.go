@@ -524,7 +524,8 @@ func (b *tab) see(page string) {
 	for _, l := range looks {
 		b.fit(page, l)
 		paper := loaded[string](b, `getComputedStyle(document.body).backgroundColor`)
-		if dark := paper == "rgb(22, 25, 28)"; dark != (l.scheme == "dark") {
+		dark := paper == "rgb(18, 22, 29)" || paper == "rgb(22, 25, 28)" // the console, or a report
+		if dark != (l.scheme == "dark") {
 			b.Errorf("%s, %s: the paper is %s", page, l.name, paper)
 		}
 	}
@@ -573,10 +574,11 @@ func testBrowser(t *testing.T, s *consoleSite) {
 			[]string{"4 nodes enrolled, 3 present", "node-01", "stranger", "away", "note=" + hostile}},
 		{"node", `//td/a[.="node-01"]`, "node-01", []string{"present", "Live metrics", "Disk"}},
 		{"jobs", `//nav/a[.="Jobs"]`, "Jobs",
-			[]string{"1 job.", "purchase", "finished", "4 of 4", "purchase 1"}},
-		{"job", `//td/a[.="purchase"]`, "purchase",
+			[]string{"1 job.", "purchase", "finished", "released", "purchase 1"}},
+		{"job", `//td/a[.="purchase"]`, "purchase", []string{"baseline", "Protection", "Settings"}},
+		{"run", `//td/a[.="Run 1"]`, "Run 1",
 			[]string{"AUC on the nodes' validation splits", "Cross entropy", "statistics", "training",
-				"evaluation", "closed", "Incidents None", "Settings", "2 epochs, batch size 32"}},
+				"evaluation", "closed", "Nodes sent"}},
 		{"releases", `//nav/a[.="Releases"]`, "Releases",
 			[]string{"1 published version", "purchase 1", "float32", "int8", "student"}},
 		{"release", `//td/a[.="purchase 1"]`, "purchase version 1",
@@ -590,7 +592,7 @@ func testBrowser(t *testing.T, s *consoleSite) {
 		if step.click != "" {
 			b.do(chromedp.Click(chromedp.Search(step.click)))
 		}
-		heading := fmt.Sprintf(`//h1[.=%q]`, step.head)
+		heading := fmt.Sprintf(`//h1[normalize-space(text())=%q]`, step.head)
 		if step.head == "" {
 			heading = `//h1[starts-with(., "Record ")]`
 		}

@@ -12,10 +12,11 @@ func (d *recurring) beginUpdate() error {
 	return d.try(`control_job { job: "j" action: "update" term: 1 time_ms: %d }`, d.now)
 }
 
+const windowedJob = `spec { name: "j" model: "m" minimum_cohort: %d algorithm: "windowed"
+	every_ms: 86400000 every_rounds: 2 rounds: 2 validation: @set %s } by: "otto" time_ms: 1
+	reads {} prices { entry: $price(1) round: $price(10) budget: $price(95) }`
+
 func TestGuardAnUpdateGivesAPrivateJobNoSecondRunInAPeriod(t *testing.T) {
-	const job = `spec { name: "j" model: "m" minimum_cohort: %d algorithm: "windowed"
-		every_ms: 86400000 every_rounds: 2 rounds: 2 validation: @set %s } by: "otto" time_ms: 1
-		reads {} prices { entry: $price(1) round: $price(10) budget: $price(95) }`
 	interrupt := func(d *recurring) { d.must(d.control("stop", 0)); d.must(d.control("continue", 0)) }
 	for name, c := range map[string]struct {
 		run   func(*recurring)
@@ -30,8 +31,9 @@ func TestGuardAnUpdateGivesAPrivateJobNoSecondRunInAPeriod(t *testing.T) {
 			s, e := stateAt(t, "groups", "enrolled")
 			d := &recurring{fleet: &fleet{t, telling{e, s}, "ada"}, now: noon.UnixMilli()}
 			d.adopt(4)
-			d.tell(`submit_job { `+job+` }`, 2, given)
-			d.tell(`submit_job { update: true terms: %s `+job+` }`, quoted(d.job().Terms[:]), 3, given)
+			d.tell(`submit_job { `+windowedJob+` }`, 2, given)
+			d.tell(`submit_job { update: true terms: %s `+windowedJob+` }`, quoted(d.job().Terms[:]), 3,
+				given)
 			c.run(d)
 			d.must(d.beginUpdate())
 			d.wantPause(c.pause)

@@ -100,6 +100,24 @@ func TestRunHistoryStartsFromTheReleasesOfVersion5(t *testing.T) {
 	}
 }
 
+func TestRunHistoryOfAPrivateRunThatResumesAndIsUpdated(t *testing.T) {
+	s, e := stateAt(t, "groups", "enrolled")
+	d := &recurring{fleet: &fleet{t, telling{e, s}, "ada"}, now: noon.UnixMilli()}
+	d.adopt(6)
+	d.tell(`submit_job { `+windowedJob+` }`, 2, given)
+	d.trainPrivately()
+	d.failRound()
+	d.wantRuns("1|1|8||failed|")
+	d.wake()
+	d.wantRuns("1|1 of 2|8||running|")
+	d.tell(`submit_job { update: true terms: %s `+windowedJob+` }`, quoted(d.job().Terms[:]), 3, given)
+	d.must(d.control("stop", 0))
+	d.must(d.control("continue", 0))
+	d.must(d.beginUpdate())
+	d.wake()
+	d.wantRuns("1|1|8||stopped|", "2|0 of 2|||running|")
+}
+
 func TestRunHistoryIsBounded(t *testing.T) {
 	tier.Long.Require(t)
 	d := newRecurring(t, 6, "")

@@ -85,11 +85,7 @@ func (c *console) job(r *http.Request, s *state.State) (view, error) {
 
 // addObstacles adds why the job waits or has ended, and the nodes and rows that it cannot use.
 func (c *console) addObstacles(r *http.Request, s *state.State, j *state.Job, b *jobBody) {
-	made, ok := s.Made(j)
-	routine := j.Why() == nil || j.Ending.Outcome == state.RunLost && j.Why().Is(reasons.NotReleased)
-	if !routine || j.Halted != "" || ok && (made.Recalled > 0 || made.Withheld() != "") {
-		_, b.Notice = s.Result(j)
-	}
+	b.Notice = noticeOf(s, j)
 	if source, ok := c.source.(Waiting); ok {
 		reason, out := source.Waiting(r.Context(), j.Name)
 		if reason != s.Why(j).String() {
@@ -110,6 +106,16 @@ func (c *console) addObstacles(r *http.Request, s *state.State, j *state.Job, b 
 	for i, note := range b.Notes {
 		b.Notes[i] = format.Shorten(note, maxNote)
 	}
+}
+
+// noticeOf explains a job's state, unless the job only trains or rests as planned.
+func noticeOf(s *state.State, j *state.Job) string {
+	made, ok := s.Made(j)
+	routine := j.Why() == nil || j.Ending.Outcome == state.RunLost && j.Why().Is(reasons.NotReleased)
+	if !routine || j.Halted != "" || ok && (made.Recalled > 0 || made.Withheld() != "") {
+		return s.Why(j).String()
+	}
+	return ""
 }
 
 // roundProgress describes the open round, or returns "" if there is none.

@@ -2,15 +2,17 @@ package web
 
 import (
 	"net/http"
+	"strings"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/runs"
 )
 
 // jobRow is one row in the list of jobs.
 type jobRow struct {
 	Name, State, Model string
-	NextRun            string
+	Notice, NextRun    string
 	Release            uint64
 	Latest             runs.Run
 }
@@ -32,6 +34,10 @@ func jobs(r *http.Request, s *state.State) (view, error) {
 		row := jobRow{Name: name, State: j.Shown(), Model: spec.Model, NextRun: nextRunOf(j),
 			Latest: runs.Of(s.RunStatuses(j, 1))[0]}
 		row.Release, _ = s.Result(j)
+		if notice := noticeOf(s, j); row.Latest.Reason == "" || j.Halted != "" ||
+			!strings.Contains(notice, row.Latest.Reason) {
+			row.Notice = format.Shorten(notice, maxNote)
+		}
 		b.Rows = append(b.Rows, row)
 	}
 	return view{"jobs", "jobs", "Jobs", b}, nil

@@ -46,7 +46,8 @@ func trainingOf(spec *choirv1.JobSpec) []fact {
 	}
 	architecture := fmt.Sprintf("%d layers", len(s.Architecture.Layers))
 	if s.Architecture.Name != "" {
-		architecture = strings.TrimSpace(s.Architecture.Name + " " + strings.Trim(fmt.Sprint(s.Architecture.Hidden), "[]"))
+		architecture = strings.TrimSpace(s.Architecture.Name + " " +
+			strings.Trim(fmt.Sprint(s.Architecture.Hidden), "[]"))
 	}
 	local, compression := s.Local, s.Compression
 	if len(spec.Algorithm) > 0 {

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/present/runs"
 	"choir.example/internal/present/theme"
 	"choir.example/internal/present/timing"
+	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -64,13 +65,13 @@ func run(r *http.Request, s *state.State) (view, error) {
 		Dropped: found[0].ToAttempt - found[0].FromAttempt - uint64(len(attempts))}
 	b.Tiles = runTiles(b.Run)
 	if e := latestEvaluation(attempts); e.Examples > 0 {
-		b.Columns = metricColumns(labelTask, e)
+		b.Columns = roundMetrics(labelTask, e)
 	}
 	slices.Reverse(attempts)
 	for _, a := range pageSlice(b.Pager, attempts) {
 		e, _ := startEvaluation(a)
 		row := attemptRow{Round: a, Masking: maskingOf(a),
-			Figures: metricColumns(labelTask, e)[:len(b.Columns)]}
+			Figures: roundMetrics(labelTask, e)[:len(b.Columns)]}
 		if a.Over() {
 			row.Took, row.NodeTime, row.WaitedFor = timing.RoundOf(a.Time.Message(j.Tally.At, true)).Cells()
 		}
@@ -93,6 +94,12 @@ func run(r *http.Request, s *state.State) (view, error) {
 func attemptsOf(j *state.Job, m *choirv1.RunStatus) []*state.Round {
 	from, to := int(m.FromAttempt)-j.Dropped, int(m.ToAttempt)-j.Dropped
 	return slices.Clone(j.Rounds[max(from, 0):max(to, 0)])
+}
+
+// roundMetrics returns a table's first and last metric, usually the main one and the loss.
+func roundMetrics(labelTask task.Task, e state.Evaluation) []metricValue {
+	all := metricColumns(labelTask, e)
+	return slices.Delete(all, 1, max(1, len(all)-1))
 }
 
 func runTiles(r runs.Run) []theme.Fact {

@@ -115,11 +115,16 @@ func (r Run) briefReason() string {
 		return "does not beat the served model"
 	case r.code == reasons.LossNotLower:
 		return "loss is not clearly below the served model's"
+	case r.code == reasons.TooFewBackers:
+		return "too few nodes evaluated the model"
 	case r.code == reasons.MetricDegraded:
 		return "clearly worse than the served model"
+	case r.code == reasons.WorseForNodes:
+		return "clearly worse for most nodes"
+	case r.code == reasons.WorseForRows:
+		return "clearly worse for the nodes with most rows"
 	}
-	text, _, _ := strings.Cut(r.Reason, "; ")
-	return format.Shorten(text, maxBriefReason)
+	return format.Shorten(r.Reason, maxBriefReason)
 }
 
 // Tone returns the CSS class that colours the outcome; see package theme.
