@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,14 +26,15 @@ func TestPagesFitATelephone(t *testing.T) {
 			site, model := f.serve(t), f.overview.Models[0].Model
 			for _, p := range []struct{ name, path, text string }{
 				{"overview", "/", "AUC has fallen"},
+				{"model", "/models/" + model, "AUC on new rows"},
 				{"cluster", "/cluster", "1 coordinator"},
-				{"nodes", "/nodes", fmt.Sprint(nodes, " nodes enrolled")},
+				{"nodes", "/nodes", fmt.Sprint("Enrolled ", nodes)},
 				{"node", "/nodes/" + f.names[0], "missing column"},
 				{"resting-node", "/nodes/" + f.names[1], "its rows are protected"},
 				{"jobs", "/jobs", "Run "},
 				{"job", "/jobs/" + model, "excluded"},
 				{"run", "/jobs/" + model + "/runs/1", "Rounds trained"},
-				{"releases", "/releases", "94 published versions"},
+				{"releases", "/releases", "94 releases"},
 				{"release", "/releases/" + model + "/90", "Releases served by nodes"},
 				{"records", "/records", "round opened"},
 				{"record", fmt.Sprint("/records/", len(f.records)-3), f.names[2]},
@@ -49,6 +51,29 @@ func TestPagesFitATelephone(t *testing.T) {
 				b.fitTelephone(name, nodes == 3)
 			}
 		})
+	}
+}
+
+// Pages do not grow with the number of nodes or alerts, even with names of the maximum length.
+func TestPagesOfALargeFleetAreShort(t *testing.T) {
+	tier.Programs.Require(t)
+	b, f := openTab(t), newTroubledFleet(t, 5000)
+	f.overview.Concerns = slices.Repeat(f.overview.Concerns, 100)
+	site := f.serve(t)
+	for _, p := range []struct {
+		path  string
+		width int64
+	}{
+		{"/nodes", 1280}, {"/nodes", 390}, {"/", 1280}, {"/officer", 1280}, {"/records", 1280},
+	} {
+		b.do(chromedp.Navigate(site + p.path))
+		b.shape(look{scheme: "light", width: p.width})
+		height := loaded[int](b, `document.documentElement.scrollHeight`)
+		size := loaded[int](b, `performance.getEntriesByType("navigation")[0].decodedBodySize`)
+		t.Logf("%v: %d pixels tall, %d bytes", p, height, size)
+		if height >= 2500 || size >= 300_000 {
+			t.Errorf("%v is too long", p)
+		}
 	}
 }
 

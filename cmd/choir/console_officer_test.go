@@ -56,19 +56,19 @@ func testOfficersPages(t *testing.T, s *consoleSite) {
 
 	b := openTab(t)
 	b.do(chromedp.Navigate(openConsole(t, olga)),
-		chromedp.Click(chromedp.Search(`//nav/a[.="Officer"]`)))
+		chromedp.Click(chromedp.Search(`//nav/a[.="Officer"]`)),
+		chromedp.Click(chromedp.Search(`//summary[.="Terms"]`)))
 	shown := []string{"Purpose " + hostile + "[U+202E]wide", "erase a customer: " + hostile,
-		"recall release 1 of purchase: " + hostile, "stranger (no response yet)",
-		"If a customer returns"}
+		"recall release 1 of purchase: " + hostile, "stranger (no response yet)"}
 	b.read("officer", "Officer", append(shown, "second has no officer's approval",
-		"node-01")...)
+		"unmasked")...)
 	b.see("officer")
 	b.do(chromedp.Navigate(years.URL + "/officer"))
-	b.read("officer-years", "Officer", "shop-0002", ": up to ")
+	b.read("officer-years", "Officer", "shop-0002", ": up to ", "If a customer returns")
 	b.do(chromedp.Click(chromedp.Search(`//td/a[.="shop-0000"]`)))
 	b.read("periods", "Epsilon spent by shop-0000", "Maximum spent", "2026-")
 	b.do(chromedp.Navigate("file://" + report))
-	b.read("report", "Privacy report: shop", shown...)
+	b.read("report", "Privacy report: shop", append(shown, "If a customer returns")...)
 	b.do(chromedp.Navigate("file://" + long))
 	b.read("long-report", "Privacy report: shop", "summarises the job's 4201 attempts", "other days")
 }
@@ -91,7 +91,7 @@ func (s *consoleSite) submitUnapproved(t *testing.T) {
 // input, and fits both a wide and a narrow window.
 func (b *tab) read(page, heading string, texts ...string) {
 	b.Helper()
-	b.do(chromedp.WaitVisible(chromedp.Search(`//h1[.="` + heading + `"]`)))
+	b.do(chromedp.WaitVisible(chromedp.Search(`//h1[normalize-space(text())="` + heading + `"]`)))
 	b.shape(looks[0])
 	text := b.text()
 	for _, want := range texts {

@@ -567,11 +567,12 @@ func testBrowser(t *testing.T, s *consoleSite) {
 		head  string // the heading expected after the click
 		texts []string
 	}{
-		{"overview", ``, "Overview", []string{"purchase", "3 present"}},
+		{"overview", ``, "Overview", []string{"purchase", "Nodes present 3 of 4"}},
+		{"model", `//td/a[.="purchase"]`, "purchase", []string{"Baseline", "Quality"}},
 		{"cluster", `//nav/a[.="Cluster"]`, "Cluster", []string{"shop", "3 coordinators, 3 reachable",
 			"c1", "c2", "c3", "leader", "alive", s.Fingerprint()}},
 		{"nodes", `//nav/a[.="Nodes"]`, "Nodes",
-			[]string{"4 nodes enrolled, 3 present", "node-01", "stranger", "away", "note=" + hostile}},
+			[]string{"Enrolled 4 Present 3", "node-01", "stranger", "away", "note=" + hostile}},
 		{"node", `//td/a[.="node-01"]`, "node-01", []string{"present", "Live metrics", "Disk"}},
 		{"jobs", `//nav/a[.="Jobs"]`, "Jobs",
 			[]string{"1 job.", "purchase", "finished", "released", "purchase 1"}},
@@ -580,11 +581,11 @@ func testBrowser(t *testing.T, s *consoleSite) {
 			[]string{"AUC on the nodes' validation splits", "Cross entropy", "statistics", "training",
 				"evaluation", "closed", "Nodes sent"}},
 		{"releases", `//nav/a[.="Releases"]`, "Releases",
-			[]string{"1 published version", "purchase 1", "float32", "int8", "student"}},
+			[]string{"1 release,", "purchase 1", "float32", "int8", "student"}},
 		{"release", `//td/a[.="purchase 1"]`, "purchase version 1",
 			[]string{"published", "withheld", "the gate is 0", "Digest"}},
 		{"records", `//nav/a[.="Records"]`, "Records",
-			[]string{"genesis", "enrolled", "round closed", "released", "Merkle root"}},
+			[]string{"purchase version 1, from round", "Merkle root"}},
 		{"record", `(//tr[td="batch accepted"]//a)[1]`, "",
 			[]string{"batch accepted", "Accepted", "node-0", "Leaf"}},
 		{"cluster", `//nav/a[.="Cluster"]`, "Cluster", nil},
@@ -608,5 +609,11 @@ func testBrowser(t *testing.T, s *consoleSite) {
 	}
 	if title := get(b, chromedp.Title()); title != "Cluster · shop" {
 		t.Errorf("the title is %q", title)
+	}
+	b.do(chromedp.Click(chromedp.Search(`//nav/a[.="Nodes"]`)),
+		chromedp.SendKeys(chromedp.Search(`//input[@name="q"]`), "strange\r"),
+		chromedp.WaitVisible(chromedp.Search(`//a[.="Clear"]`)))
+	if text := b.text(); !strings.Contains(text, "stranger") || strings.Contains(text, "node-01") {
+		t.Errorf("the filtered nodes: %s", text)
 	}
 }

@@ -30,8 +30,10 @@ func TestPictures(t *testing.T) {
 	if tier.Rewrite() {
 		dir = filepath.Join("..", "..", "docs", "pictures")
 	}
+	var console consoleTour
 	for name, picture := range map[string]func(*testing.T) []byte{
-		"console.png": consolePicture, "curves.svg": curvesPicture, "round.svg": roundPicture,
+		"console.png": console.overviewPicture, "console-job.png": console.jobPicture,
+		"curves.svg": curvesPicture, "round.svg": roundPicture,
 		"storefront.png": storefrontPicture, "try.png": tryPicture,
 	} {
 		t.Run(name, func(t *testing.T) {

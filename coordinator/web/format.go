@@ -35,12 +35,14 @@ var templateFuncs = template.FuncMap{
 	"ever":   formatMinuteOrNever,
 	"day":    formatDay,
 
-	"fleet":    overview.DescribeFleet,
+	"few":      overview.Names,
 	"severity": overview.Severity,
 	"relative": overview.RelativeTime,
-	"nextRun":  overview.NextRun,
 	"drift":    overview.DescribeDrift,
 	"standing": metricfmt.StandingOfModel,
+
+	"presence":     presence,
+	"availability": availability,
 
 	"unnamed": func(all uint32, named []string) int { return max(int(all)-len(named), 0) },
 

@@ -25,7 +25,9 @@ type conditionSource interface {
 
 // nodeBody is the data for a node's page.
 type nodeBody struct {
-	nodeRow
+	*choirv1.NodeStatus
+	Reserved  uint32
+	NowMs     int64
 	Condition *choirv1.Condition // the node's last status report; nil if there is none
 	Concerns  []*choirv1.Concern
 	Models    []nodeModel
@@ -61,12 +63,13 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	if i < 0 {
 		return view{}, errNotFound
 	}
-	b := nodeBody{nodeRow: nodeRow{all[i], member.Reserved}, Note: verifiedNote(all[i : i+1])}
+	b := nodeBody{NodeStatus: all[i], Reserved: member.Reserved, Note: verifiedNote(all[i : i+1])}
 	var whole *choirv1.Overview
 	if source, ok := c.source.(conditionSource); ok && !member.Revoked {
 		b.Condition, b.Concerns, whole = source.Condition(ctx, s, name)
 	}
 	now := c.now(s)
+	b.NowMs = now.UnixMilli()
 	for _, t := range b.Condition.GetTables() {
 		// Check whether a data import was overdue when the node was last in contact, rather than
 		// now. An offline node may have imported data since then without being able to report it.

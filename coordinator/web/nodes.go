@@ -4,50 +4,85 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/present/theme"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // nodesBody is the data for the list of nodes, which is sorted by name.
 type nodesBody struct {
-	Present int // number of online nodes that are not revoked
-	Resting int
-	Revoked int
-	Lacking int // number of nodes with a problem
-	Devices int
-	Note    string
-	Pager   pager
-	Nodes   []nodeRow
+	Facts  []theme.Fact
+	Filter filterForm
+	Note   string
+	Pager  pager
+	Nodes  []*choirv1.NodeStatus
 }
 
-type nodeRow struct {
-	*choirv1.NodeStatus
-	Reserved uint32
-}
+// behind selects the nodes that lack their expected release or cannot install releases.
+const behind = "behind"
 
 func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
-	all := c.statuses(r.Context(), s)
-	b := nodesBody{Pager: pageOf(r, uint64(len(all))), Note: verifiedNote(all),
-		Devices: s.DeviceCount()}
+	var b nodesBody
+	states := []string{"present", "resting", "away", "revoked", behind}
+	text, wanted := b.Filter.add(r, "q", "Name or label"), b.Filter.add(r, "state", "State", states...)
+	all, counts := c.statuses(r.Context(), s), map[string]int{}
 	for _, n := range all {
-		switch {
-		case n.Revoked:
-			b.Revoked++
-		case n.Present:
-			b.Present++
-		case n.Resting:
-			b.Resting++
-		}
+		in := []string{presence(n)}
 		if len(rollout.Problems(n)) > 0 {
-			b.Lacking++
+			in = append(in, behind)
+		}
+		for _, one := range in {
+			counts[one]++
+		}
+		if (wanted == "" || slices.Contains(in, wanted)) && matchesNode(n, text) {
+			b.Nodes = append(b.Nodes, n)
 		}
 	}
-	for _, n := range pageSlice(b.Pager, all) {
-		b.Nodes = append(b.Nodes, nodeRow{n, s.Nodes[n.Name].Reserved})
+	b.Facts = []theme.Fact{{Name: "Enrolled", Value: formatNumber(len(all)), Link: "/nodes"}}
+	for _, one := range states {
+		b.Facts = append(b.Facts, theme.Fact{Name: capitalize(one), Value: formatNumber(counts[one]),
+			Link: "/nodes?state=" + one})
 	}
+	b.Facts[len(states)].Name = "Behind on releases"
+	if n := s.DeviceCount(); n > 0 {
+		b.Facts = append(b.Facts, theme.Fact{Name: "Devices", Value: formatNumber(n), Note: "not listed"})
+	}
+	b.Pager = pageBy(r, "from", listRows, len(b.Nodes))
+	b.Nodes = pageSlice(b.Pager, b.Nodes)
+	b.Note = verifiedNote(b.Nodes)
 	return view{"nodes", "nodes", "Nodes", b}, nil
+}
+
+// presence returns a node's state in one word.
+func presence(n *choirv1.NodeStatus) string {
+	switch {
+	case n.Revoked:
+		return "revoked"
+	case n.Present:
+		return "present"
+	case n.Resting:
+		return "resting"
+	}
+	return "away"
+}
+
+// matchesNode reports whether text is part of a node's name or of a label, in either case. A text
+// such as region=1 must match a whole label.
+func matchesNode(n *choirv1.NodeStatus, text string) bool {
+	if text == "" || n.Name == names.Resolve(text) {
+		return true
+	}
+	fields := append(formatLabels(n.Labels), n.Name, names.Display(n.Name))
+	return slices.ContainsFunc(fields, func(field string) bool {
+		if strings.Contains(text, "=") {
+			return strings.EqualFold(field, text)
+		}
+		return strings.Contains(strings.ToLower(field), strings.ToLower(text))
+	})
 }
 
 // statuses returns the status of all nodes. The statuses are more detailed if the console's data

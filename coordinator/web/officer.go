@@ -12,29 +12,27 @@ import (
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
 )
 
-// Size limits for the privacy officer's page. Each of its four lists is paginated separately, so
+// Size limits for the privacy officer's page. Each of its lists is paginated separately, so
 // the page does not grow with the number of nodes or over time.
 const (
-	// awaitingRows is the number of unapproved jobs per page. It is small because looking up each
-	// job's terms requires a scan of the audit log.
-	awaitingRows = 10
-	approvedRows = 25
-	orderRows    = 25
+	// taskRows is the number of unapproved jobs, open orders and regroupings per page.
+	taskRows = 5
 	// maxNamedNodes limits how many node names are shown for an unfinished erasure or recall order.
-	maxNamedNodes = 20
+	maxNamedNodes = 3
 	// periodLines is the maximum number of lines that show a node's privacy spending by period. The
 	// node's own page lists every period.
-	periodLines = 6
+	periodLines = 3
 )
 
 // clockSource is an optional interface of a Source that provides the current time. Without it, the
 // last date in the log determines whether approvals have expired.
 type clockSource interface{ Now() time.Time }
 
-// officerBody is the data for the privacy officer's page: pending approvals, approved jobs,
-// unfinished erasure and recall orders, and each node's privacy spending.
+// officerBody is the data for the privacy officer's page: pending approvals, unfinished erasure and
+// recall orders, regroupings, each job's protection, and each node's privacy spending.
 type officerBody struct {
 	Policy state.Policy
 	Delta  float64
@@ -42,13 +40,14 @@ type officerBody struct {
 
 	HasDevices bool
 
-	Awaiting []awaitingRow
-	Approved []approvedRow
-	Orders   []orderRow
-	Advice   []string // advice on completing the unfinished orders
-	Nodes    []spendingRow
+	Awaiting    []awaitingRow
+	Jobs        []protectionRow
+	Regroupings []regroupingRow
+	Orders      []orderRow
+	Advice      []string // advice on completing the unfinished orders
+	Nodes       []spendingRow
 
-	AwaitingPager, ApprovedPager, OrderPager, NodePager pager
+	AwaitingPager, JobPager, RegroupingPager, OrderPager, NodePager pager
 }
 
 type awaitingRow struct {
@@ -56,9 +55,10 @@ type awaitingRow struct {
 	Terms    []oversight.Line
 }
 
-type approvedRow struct {
+type protectionRow struct {
 	*state.Job
-	Purpose string
+	Terms      *oversight.Terms
+	Unapproved bool // true if the job waits for an approval
 }
 
 type orderRow struct {
@@ -75,11 +75,22 @@ type spendingRow struct {
 func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 	b := officerBody{Policy: s.Policy, Delta: protect.TotalsDelta(s.Policy.Delta),
 		Unit: oversight.UnitNote}
-	b.Awaiting, b.AwaitingPager = awaiting(r, s, c.now(s))
-	b.Approved, b.ApprovedPager = approved(r, s, c.now(s))
+	index, err := c.indexer.indexOf(s.Log)
+	if err != nil {
+		return view{}, err
+	}
+	terms := oversight.Jobs{}
+	for _, one := range index.terms {
+		terms.Read(one.Record)
+	}
+	b.Awaiting, b.AwaitingPager = awaiting(r, s, terms, c.now(s))
+	b.Jobs, b.JobPager = protections(r, s, terms, c.now(s))
+	b.Regroupings, b.RegroupingPager = regroupings(r, s, index)
 	b.Orders, b.OrderPager = openOrders(r, s)
 	b.Advice = append(orderAdvice(s, b.Orders), erasureCaveats(s)...)
-	names := s.NodeNames()
+	names := slices.DeleteFunc(slices.Clone(s.NodeNames()), func(node string) bool {
+		return !s.Ledger.HasPaid(node) && s.Ledger.Spent(node) == dp.Price{}
+	})
 	highest, charged := s.HighestDeviceSpending(b.Delta)
 	if charged {
 		names = slices.Insert(names, 0, highest.Node)
@@ -88,7 +99,7 @@ func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 	if b.HasDevices {
 		b.Unit += " " + oversight.DeviceTotalsNote
 	}
-	b.NodePager = pageBy(r, "nodes", pageRows, len(names))
+	b.NodePager = pageBy(r, "nodes", sectionRows, len(names))
 	for _, one := range s.Ledger.Spending(pageSlice(b.NodePager, names), b.Delta) {
 		b.Nodes = append(b.Nodes, spendingRow{one, s.Member(one.Node).Revoked,
 			oversight.MergePeriods(oversight.Periods(one.Periods), periodLines)})
@@ -104,7 +115,9 @@ func (c *console) now(s *state.State) time.Time {
 }
 
 // awaiting returns one page of the jobs that are waiting for an officer's approval.
-func awaiting(r *http.Request, s *state.State, now time.Time) ([]awaitingRow, pager) {
+func awaiting(
+	r *http.Request, s *state.State, jobs oversight.Jobs, now time.Time,
+) ([]awaitingRow, pager) {
 	var all []awaitingRow
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
 		if j := s.Jobs[name]; !j.Ended() {
@@ -116,35 +129,32 @@ func awaiting(r *http.Request, s *state.State, now time.Time) ([]awaitingRow, pa
 			}
 		}
 	}
-	p := pageBy(r, "jobs", awaitingRows, len(all))
+	p := pageBy(r, "jobs", taskRows, len(all))
 	rows := pageSlice(p, all)
 	for i, row := range rows {
-		if terms := oversight.TermsOf(s.TermRecords(row.Job), row.Job); terms != nil {
+		if terms := jobs[row.Job]; terms != nil {
 			rows[i].Terms = terms.Lines()
 		}
 	}
 	return rows, p
 }
 
-// approved returns one page of the jobs with a valid approval. Jobs that have ended come last, and
-// remain listed after their approval expires.
-func approved(r *http.Request, s *state.State, now time.Time) (rows []approvedRow, p pager) {
-	var all, ended []*state.Job
+// protections returns one page of the jobs that may still run, followed by the approved jobs that
+// have ended.
+func protections(
+	r *http.Request, s *state.State, terms oversight.Jobs, now time.Time,
+) ([]protectionRow, pager) {
+	var all, ended []protectionRow
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
-		switch j := s.Jobs[name]; {
-		case j.Approved == "":
-		case j.Ended():
-			ended = append(ended, j)
-		case s.WhyUnapproved(j, now) == "":
-			all = append(all, j)
+		if j := s.Jobs[name]; !j.Ended() {
+			all = append(all, protectionRow{j, terms[name], s.WhyUnapproved(j, now) != ""})
+		} else if j.Approved != "" {
+			ended = append(ended, protectionRow{j, terms[name], false})
 		}
 	}
 	all = append(all, ended...)
-	p = pageBy(r, "approved", approvedRows, len(all))
-	for _, j := range pageSlice(p, all) {
-		rows = append(rows, approvedRow{j, j.MustSpec().Purpose})
-	}
-	return rows, p
+	p := pageBy(r, "approved", sectionRows, len(all))
+	return pageSlice(p, all), p
 }
 
 // openOrders returns one page of the erasure and recall orders that some nodes have not carried
@@ -158,7 +168,7 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 			open = append(open, o)
 		}
 	}
-	p = pageBy(r, "orders", orderRows, len(open))
+	p = pageBy(r, "orders", taskRows, len(open))
 	for _, one := range pageSlice(p, open) {
 		o := oversight.OrderOf(one, func(node string) bool { return s.Member(node).Revoked })
 		rows = append(rows, orderRow{o, oversight.JoinFirst(o.Outstanding, maxNamedNodes)})

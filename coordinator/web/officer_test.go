@@ -47,8 +47,8 @@ func runDaily(t *testing.T, s *state.State, nodes []string, days int, rounds fun
 
 func TestOfficerSeesWhatAwaitsApproval(t *testing.T) {
 	s := site(t)
-	want(t, page(t, s, "/officer"), "Jobs do not require approval", "No jobs are waiting",
-		"no open erasure or")
+	want(t, page(t, s, "/officer"), "Jobs do not require approval", "approval</dt><dd>0<",
+		"recalls</dt><dd>0<")
 	s.state.Policy = state.Policy{Required: true, Epsilon: "8", Delta: "1e-05"}
 	s.state.Jobs["over"] = &state.Job{Name: "over", State: state.JobFinished}
 	s.state.Log = audit.NewLog([][]byte{audit.Encode(&audit.JobSubmitted{Job: "purchase"}),
@@ -61,12 +61,29 @@ func TestOfficerSeesWhatAwaitsApproval(t *testing.T) {
 
 	j := s.state.Jobs["purchase"]
 	j.Approved, j.Limits = "olga", audit.Limits{Set: true, Until: int64(dp.DayOf(newYear))}
-	want(t, page(t, timed{s, newYear.AddDate(0, 0, -1)}, "/officer"), "No jobs are waiting",
-		`"Approved by"><span>olga<`, `"Until"><span>2026-01-01<`)
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, -1)}, "/officer"), "approval</dt><dd>0<",
+		`"Approval"><span>olga<`, "until 2026-01-01")
 	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), "was approved only until",
-		"No jobs are currently approved")
+		">awaited<")
 	j.State = state.JobFinished
-	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), `"Approved by"><span>olga<`)
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), `"Approval"><span>olga<`)
+}
+
+func TestOfficerSeesProtectionAndRegroupings(t *testing.T) {
+	s, submitted := site(t), &audit.JobSubmitted{Job: "purchase"}
+	s.state.Log = logOf(submitted,
+		&audit.JobTerms{Job: "purchase", Masks: audit.Masks{HideAmong: 3, Colluders: 1}},
+		&audit.JobControlled{Job: "purchase", Action: "pause"},
+		&audit.Acted{Role: "operator", Name: "ada", TimeMS: newYear.UnixMilli()},
+		&audit.JobControlled{Job: "purchase", Action: audit.ActionRegroup})
+	body := page(t, s, "/officer")
+	want(t, body, ">masked<", "hidden among 3, 1 colluder", "Regroupings</dt><dd>1<",
+		`"/records/4">2026-01-01 12:00<`, "operator ada")
+	never(t, strings.ToLower(body), "epsilon", "0.000")
+
+	s.state.Log = logOf(submitted,
+		&audit.JobTerms{Job: "purchase", Privacy: `{"protect":"example","epsilon":3,"delta":1e-5}`})
+	want(t, page(t, s, "/officer"), ">unmasked<", ">private<", "epsilon 3")
 }
 
 func TestOfficerSeesOpenOrders(t *testing.T) {
@@ -115,8 +132,9 @@ func TestOfficerSeesPeriods(t *testing.T) {
 	}
 	want(t, page(t, s, "/officer"), "2025-12-31: "+paid(1), "2026-01-01: "+paid(2),
 		"2026-01-02: "+paid(1), "If a customer returns")
+	never(t, page(t, s, "/officer"), "/officer/n2")
 	want(t, page(t, s, "/officer/n1"), `2026-01-01</td><td class="n">`+paid(2))
-	want(t, page(t, s, "/officer/n2"), "the same for the rows of every day")
+	want(t, page(t, s, "/officer/n2"), "No differentially private job has charged")
 	if w, _ := get(t, s, http.MethodGet, "/officer/n9"); w.Code != http.StatusNotFound {
 		t.Errorf("an unknown node: %d", w.Code)
 	}
@@ -138,10 +156,10 @@ func TestOfficersPageIsBounded(t *testing.T) {
 	}
 	runDaily(t, s.state, nodes[:100], 400, func(i int) int { return 1 + i%3 })
 	body := page(t, s, "/officer")
-	if n := strings.Count(body, ": up to "); len(body) > 120<<10 || n != 100*periodLines {
+	if n := strings.Count(body, ": up to "); len(body) > 30<<10 || n != sectionRows*periodLines {
 		t.Errorf("%d bytes, %d merged periods", len(body), n)
 	}
-	want(t, body, "and 980 more", "Order 200<", "?jobs=10", "?orders=25", "?nodes=100")
-	want(t, page(t, s, "/officer?jobs=190&orders=175&nodes=900"), "job199", "Order 1<", "/a0999")
+	want(t, body, "and 997 more", "Order 200<", "?jobs=5", "?orders=5", "?nodes=10", "?approved=10")
+	want(t, page(t, s, "/officer?jobs=195&orders=195&nodes=90"), "job199", "Order 1<", "/a0099")
 	want(t, page(t, s, "/officer/a0000"), "?from=100")
 }

@@ -2,15 +2,11 @@ package web
 
 import (
 	"context"
-	"html/template"
 	"net/http"
 
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
-
-// modelRows is the number of models on one page of the overview.
-const modelRows = 20
 
 // overviewSource is an optional interface of a Source. Overview returns the data that choir status
 // shows.
@@ -21,16 +17,12 @@ type overviewSource interface {
 // overviewBody is the data for the home page: model metrics and alerts.
 type overviewBody struct {
 	*choirv1.Overview
-	Critical    int // number of critical alerts
+	Critical    int   // number of critical alerts
+	ReleasedMs  int64 // time of the latest release of any model
 	ModelRows   []modelRow
 	ConcernRows []*choirv1.Concern
 
 	ModelPager, ConcernPager pager
-}
-
-type modelRow struct {
-	*choirv1.ModelOverview
-	Chart template.HTML
 }
 
 // home returns the overview page, or the cluster page if the source provides no overview.
@@ -41,11 +33,15 @@ func (c *console) home(r *http.Request, s *state.State) (view, error) {
 	}
 	o := source.Overview(r.Context(), s)
 	b := overviewBody{Overview: o,
-		ModelPager:   pageBy(r, "models", modelRows, len(o.Models)),
-		ConcernPager: pageBy(r, "concerns", pageRows, len(o.Concerns))}
+		ModelPager:   pageBy(r, "models", sectionRows, len(o.Models)),
+		ConcernPager: pageBy(r, "concerns", sectionRows, len(o.Concerns))}
 	for _, m := range pageSlice(b.ModelPager, o.Models) {
-		b.ModelRows = append(b.ModelRows,
-			modelRow{m, liveChart(metricOf(m).GetTitle(), fleetLine("live", m), m, o.TimeMs)})
+		row := newModelRow(o, m)
+		row.Trend = trend(s, m.Job)
+		b.ModelRows = append(b.ModelRows, row)
+	}
+	for _, m := range o.Models {
+		b.ReleasedMs = max(b.ReleasedMs, m.ReleasedMs)
 	}
 	b.ConcernRows = pageSlice(b.ConcernPager, o.Concerns)
 	for _, concern := range o.Concerns {

@@ -8,6 +8,8 @@ import (
 
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // watched is a source with an overview, in which node n1 reports its condition and n2 is outside
@@ -50,7 +52,8 @@ func watchedSite(t *testing.T) watched {
 			Releases: []*choirv1.ReleasePoint{{Version: 1, Promised: auc(812_000)}},
 			Curve:    []*choirv1.LivePoint{{Day: today, Value: .55}}}},
 		Concerns: []*choirv1.Concern{
-			{Critical: true, Text: "AUC has fallen " + hostile, Cure: "roll back"},
+			{Critical: true, Text: "AUC has fallen " + hostile, Model: "shop",
+				Cure: "run choir model rollback shop"},
 			{Text: "a column has drifted", Cure: "mend it", Nodes: []string{"n1"}, NodeCount: 31}},
 	}, map[string]*choirv1.Condition{
 		"n1": {DiskLow: true, DiskFreePercent: 5,
@@ -66,17 +69,21 @@ func watchedSite(t *testing.T) watched {
 func TestOverviewComesFirst(t *testing.T) {
 	s := watchedSite(t)
 	body := page(t, s, "/")
-	want(t, body, "2 nodes: 1 present, 1 resting", "2 alerts, 1 critical", "3 days ago",
-		"24 hours ago", "in 6 hours", "AUC 0.550 live on 1 node", "1 of 2 nodes", "fix: roll back",
+	want(t, body, "1 resting", "2 alerts", "1 critical", "3 days ago", "24 hours ago", "in 6 hours",
+		"AUC 0.550</b><small>live<", "<span>1 of 2<", `state critical">1 alert<`,
+		`Fix: run <code class="command">choir model rollback shop</code>`,
 		`<a href="/nodes/n1">n1</a> and 30 more`, "n2 is protected",
-		"<circle", `href="/releases/shop/1"`, `href="/cluster"`)
+		`href="/models/shop"`, `href="/releases/shop/1"`, `href="/cluster"`)
+	model := page(t, s, "/models/shop")
+	want(t, model, "AUC 0.550 live on 1 node", "<circle", "AUC has fallen")
+	never(t, model, "a column has drifted")
 	never(t, body, "<script", "Term", "No alerts", "0.812", "validation")
 	want(t, page(t, s, "/releases/shop/1"), "AUC 0.550 live")
 	want(t, page(t, s, "/cluster"), "Term")
 
 	s.overview.Concerns = nil
 	s.overview.Models[0] = &choirv1.ModelOverview{Model: "shop", Release: 1, Blind: "it is private"}
-	body = page(t, s, "/")
+	body = page(t, s, "/") + page(t, s, "/models/shop")
 	want(t, body, "No alerts", "it is private")
 	never(t, body, "<svg", "/jobs/")
 }
@@ -84,9 +91,25 @@ func TestOverviewComesFirst(t *testing.T) {
 func TestOverviewOfAModelThatNoNodeServes(t *testing.T) {
 	s := watchedSite(t)
 	s.overview.Models[0].Serving, s.overview.Models[0].Due = 0, 0
-	want(t, page(t, s, "/"), "<dd>no nodes</dd>")
+	want(t, page(t, s, "/"), "<span>none</span>")
 	s.overview.Devices = 40
-	want(t, page(t, s, "/"), "<dd>not tracked for devices</dd>")
+	want(t, page(t, s, "/"), "not tracked for devices")
+}
+
+// The trend needs no live metrics, which masked jobs do not have.
+func TestOverviewShowsTheTrendOverRuns(t *testing.T) {
+	s := watchedSite(t)
+	s.overview.Models[0].Live, s.overview.Models[0].Curve = nil, nil
+	never(t, page(t, s, "/"), "<svg")
+	spec, err := proto.Marshal(&choirv1.JobSpec{Name: "purchase", Model: "shop", EveryMs: dayMS})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.state.Jobs["purchase"] = &state.Job{Name: "purchase", Spec: spec, State: state.JobRunning}
+	s.state.Releases["shop"] = append(s.state.Releases["shop"], state.Release{Model: "shop",
+		Version: 2, Job: "purchase", Variants: []state.Variant{{Name: "float32", Published: true,
+			Evaluation: state.Evaluation{Examples: 8, AUC: 700_000}}}})
+	want(t, page(t, s, "/"), "over 2 runs: from 0.912 to 0.700", `d="M 3.0,3.0 117.0,25.0"`)
 }
 
 func TestNodePage(t *testing.T) {
@@ -112,7 +135,7 @@ func TestNodePage(t *testing.T) {
 func TestAMaskedRunIsNotCalledLive(t *testing.T) {
 	s := watchedSite(t)
 	s.overview.Models[0].LiveIsValidation, s.overview.Models[0].Curve = true, nil
-	body := page(t, s, "/")
+	body := page(t, s, "/") + page(t, s, "/models/shop")
 	want(t, body, "AUC 0.550 on validation rows in the last run")
-	never(t, body, "Live", " live")
+	never(t, body, "Live", " live", ">live")
 }

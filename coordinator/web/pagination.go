@@ -5,8 +5,12 @@ import (
 	"strconv"
 )
 
-// pageRows is the number of rows that a long table shows on one page.
-const pageRows = 100
+// The numbers of rows on one page.
+const (
+	pageRows    = 100 // a table of details
+	listRows    = 25  // a page's main list
+	sectionRows = 10  // one of several lists
+)
 
 // pager is the position of one page in a long list, with links to the pages before and after it.
 type pager struct {

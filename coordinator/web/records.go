@@ -13,6 +13,7 @@ import (
 	"unicode"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -24,6 +25,11 @@ type recordsBody struct {
 	Pager   pager
 	Root    string // root of the Merkle tree over all records
 	Records []recordRow
+	Filter  filterForm
+
+	// A filtered list has links instead of the pager, because the number of matches is unknown.
+	Newest, Older string
+	Rest          uint64 // number of older records that were not searched
 }
 
 type recordRow struct {
@@ -32,15 +38,18 @@ type recordRow struct {
 	About string
 }
 
-func records(r *http.Request, s *state.State) (view, error) {
+func (c *console) records(r *http.Request, s *state.State) (view, error) {
 	n := s.Log.Size()
-	b := recordsBody{Pager: pageOf(r, n)}
+	b := recordsBody{Pager: pageBy(r, "from", listRows, int(n))}
 	if n > 0 {
 		root := s.Log.Root()
 		b.Root = hex.EncodeToString(root[:])
 	}
-	for i := b.Pager.From; i < b.Pager.To; i++ {
-		index := n - 1 - i
+	indexes, err := c.selectRecords(r, s, &b)
+	if err != nil {
+		return view{}, err
+	}
+	for _, index := range indexes {
 		rec, err := audit.Decode(s.Log.Record(index))
 		if err != nil {
 			return view{}, fmt.Errorf("record %d: %w", index, err)
@@ -49,6 +58,35 @@ func records(r *http.Request, s *state.State) (view, error) {
 			cmp.Or(actAt(s, index), summarizeRecord(rec))})
 	}
 	return view{"records", "records", "Records", b}, nil
+}
+
+// selectRecords returns the indexes of the requested records, and sets the form and links of b.
+func (c *console) selectRecords(r *http.Request, s *state.State, b *recordsBody) ([]uint64, error) {
+	f := recordFilter{text: b.Filter.add(r, "q", "Node or text"),
+		job:  names.Resolve(b.Filter.add(r, "job", "Job")),
+		kind: b.Filter.add(r, "kind", "Kind", kindNames()...)}
+	n, found := s.Log.Size(), []uint64{}
+	if !b.Filter.Active {
+		for i := b.Pager.From; i < b.Pager.To; i++ {
+			found = append(found, n-1-i)
+		}
+		return found, nil
+	}
+	if _, ok := s.Nodes[names.Resolve(f.text)]; ok {
+		f.text, f.isNode = names.Resolve(f.text), true
+	}
+	index, err := c.indexer.indexOf(s.Log)
+	if err != nil {
+		return nil, err
+	}
+	// An invalid value is 0 or too large, and means the newest records.
+	before, _ := strconv.ParseUint(r.URL.Query().Get("before"), 10, 64)
+	if before > 0 && before < n {
+		n, b.Newest = before, linkWith(r, "before", 0)
+	}
+	found, b.Rest = f.search(s.Log, index.kinds[:n])
+	b.Older = linkWith(r, "before", b.Rest)
+	return found, nil
 }
 
 // actAt describes the action in the audit record at index, including who performed it and when. It

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -13,29 +14,72 @@ import (
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/names"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/present/theme"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// releasesBody is the data for the list of releases, which is sorted by model, newest first.
+// releasesBody is the data for the list of releases, newest first.
 type releasesBody struct {
+	Filter   filterForm
 	Pager    pager
-	Releases []state.Release
+	Releases []releaseRow
+}
+
+type releaseRow struct {
+	state.Release
+	Metric, Baseline, Source string
 }
 
 func releases(r *http.Request, s *state.State) (view, error) {
+	var b releasesBody
 	var all []state.Release
-	for _, model := range slices.Sorted(maps.Keys(s.Releases)) {
-		of := slices.Clone(s.Releases[model])
-		slices.Reverse(of)
-		all = append(all, of...)
+	models := slices.Sorted(maps.Keys(s.Releases))
+	wanted := names.Resolve(b.Filter.add(r, "model", "Model", models...))
+	for _, model := range models {
+		if wanted == "" || model == wanted {
+			all = append(all, s.Releases[model]...)
+		}
 	}
-	p := pageOf(r, uint64(len(all)))
-	return view{"releases", "releases", "Releases", releasesBody{p, pageSlice(p, all)}}, nil
+	slices.SortStableFunc(all, func(a, b state.Release) int { return cmp.Compare(a.Index, b.Index) })
+	slices.Reverse(all)
+	b.Pager = pageBy(r, "from", listRows, len(all))
+	for _, rel := range pageSlice(b.Pager, all) {
+		row := releaseRow{Release: rel}
+		row.Metric, row.Baseline, row.Source = releaseStanding(s, rel).Headline.Cells()
+		b.Releases = append(b.Releases, row)
+	}
+	return view{"releases", "releases", "Releases", b}, nil
+}
+
+// releaseStanding compares a release with its baseline. For an external trainer's model, which has
+// no baseline, it gives the validation metric alone.
+func releaseStanding(s *state.State, rel state.Release) metricfmt.Standing {
+	m := &choirv1.ModelOverview{Standing: s.Standing(rel)}
+	if !rel.MadeUp {
+		m.Promised = metricfmt.Of(rel.Variants[0].Evaluation.Status(rel.Task())).First()
+	}
+	return metricfmt.StandingOfModel(m)
+}
+
+// availability returns a release's state in one word.
+func availability(rel state.Release) string {
+	switch {
+	case rel.Recalled > 0:
+		return "recalled"
+	case rel.Deleted:
+		return "deleted"
+	case rel.Withheld() != "":
+		return "withheld"
+	case rel.IsCanary():
+		return "canary"
+	}
+	return "published"
 }
 
 // releaseBody is the data for a release's page.
 type releaseBody struct {
 	state.Release
+	Facts []theme.Fact
 	// Columns provides the headings of the metric columns in the table of variants. Its values are
 	// not used.
 	Columns []metricValue
@@ -97,7 +141,7 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		return view{}, errNotFound
 	}
 	body := releaseBody{Release: rel, Columns: metricColumns(rel.Task(), state.Evaluation{}),
-		Standing: metricfmt.StandingOf(s.Standing(rel))}
+		Standing: releaseStanding(s, rel)}
 	if source, ok := c.source.(overviewSource); ok {
 		for _, m := range source.Overview(r.Context(), s).GetModels() {
 			if m.Model == model && m.Release == version && m.Live != nil {
@@ -105,6 +149,11 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 			}
 		}
 	}
+	metric, baseline, measured := body.Standing.Headline.Cells()
+	body.Facts = []theme.Fact{{Name: "Metric", Value: metric, Note: measured},
+		{Name: "Baseline", Value: baseline},
+		{Name: "Job", Value: rel.Job, Note: "round " + formatNumber(rel.Round), Link: "/jobs/" + rel.Job},
+		{Name: "Log index", Value: formatNumber(rel.Index)}}
 	for _, v := range rel.Variants {
 		body.Rows = append(body.Rows, variantRow{v, metricColumns(rel.Task(), v.Evaluation)})
 	}

@@ -116,6 +116,8 @@ type console struct {
 	pages  map[string]*template.Template
 	style  []byte
 	icon   []byte
+
+	indexer logIndexer
 }
 
 // New returns the console's HTTP handler. `self` is the name of the coordinator that serves the
@@ -127,13 +129,14 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	layout := template.Must(theme.New("layout.html").Funcs(templateFuncs).ParseFS(files,
 		"files/layout.html"))
 	for _, page := range []string{"overview", "cluster", "nodes", "node", "jobs", "job", "releases",
-		"release", "records", "record", "officer", "periods", "missing", "run"} {
+		"release", "records", "record", "officer", "periods", "model", "run", "missing"} {
 		c.pages[page] = template.Must(template.Must(layout.Clone()).ParseFS(files, "files/"+page+".html"))
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /style.css", c.static("text/css; charset=utf-8", c.style))
 	mux.HandleFunc("GET /icon.svg", c.static("image/svg+xml", c.icon))
 	mux.HandleFunc("GET /{$}", c.page(c.home))
+	mux.HandleFunc("GET /models/{model}", c.page(c.model))
 	mux.HandleFunc("GET /cluster", c.page(c.cluster))
 	mux.HandleFunc("GET /nodes", c.page(c.nodes))
 	mux.HandleFunc("GET /nodes/{node}", c.page(c.node))
@@ -144,7 +147,7 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	mux.HandleFunc("GET /releases/{model}/{version}", c.page(c.release))
 	mux.HandleFunc("GET /officer", c.page(c.officer))
 	mux.HandleFunc("GET /officer/{node}", c.page(periods))
-	mux.HandleFunc("GET /records", c.page(records))
+	mux.HandleFunc("GET /records", c.page(c.records))
 	mux.HandleFunc("GET /records/{index}", c.page(record))
 	mux.HandleFunc("GET /",
 		c.page(func(*http.Request, *state.State) (view, error) { return view{}, errNotFound }))

@@ -168,10 +168,11 @@ func TestUnconfirmed(t *testing.T) {
 
 func TestNodesPage(t *testing.T) {
 	body := page(t, site(t), "/nodes")
-	want(t, body, "3 nodes enrolled, 1 present, 1 revoked", "region=1", "and 1 reserved")
+	want(t, body, `"/nodes">3<`, `state=present">1<`, `state=revoked">1<`, "region=1")
+	want(t, page(t, site(t), "/nodes/n2"), "and 1 reserved")
 	for node, state := range map[string]string{"n1": "present", "n2": "away", "n3": "revoked"} {
 		// Node n3 still polls, but is revoked.
-		row := regexp.MustCompile(`(?s)>` + node + `</a><small>.*?class="state (\w+)"`)
+		row := regexp.MustCompile(`(?s)>` + node + `</a>.*?class="state (\w+)"`)
 		if found := row.FindStringSubmatch(body); found == nil || found[1] != state {
 			t.Errorf("%s: %q, want %s", node, found, state)
 		}
@@ -280,7 +281,7 @@ func TestYoungJob(t *testing.T) {
 }
 
 func TestReleasePages(t *testing.T) {
-	want(t, page(t, site(t), "/releases"), "1 published version", `href="/releases/shop/1"`,
+	want(t, page(t, site(t), "/releases"), "1 release,", `href="/releases/shop/1"`,
 		"20.5 kB", `state withheld`)
 	want(t, page(t, site(t), "/releases/shop/1"), "published", "withheld", "AUC 1 against 2", "0.912",
 		state.Digest{0xab}.String())
@@ -406,7 +407,7 @@ func TestPaging(t *testing.T) {
 	}
 	seen := map[string]int{}
 	link := "/nodes"
-	for range 3 {
+	for range 10 {
 		body := page(t, s, link)
 		for _, name := range regexp.MustCompile(`>node-\d{3}`).FindAllString(body, -1) {
 			seen[name]++
@@ -418,16 +419,16 @@ func TestPaging(t *testing.T) {
 		link = "/nodes" + next[1]
 	}
 	if len(seen) != 250 {
-		t.Errorf("%d nodes in three pages", len(seen))
+		t.Errorf("%d nodes in ten pages", len(seen))
 	}
 	for name, n := range seen {
 		if n != 1 {
 			t.Errorf("%s is shown %d times", name, n)
 		}
 	}
-	want(t, page(t, s, "/nodes?from=200"), "201–250 of 250", `href="?from=100">← previous`)
+	want(t, page(t, s, "/nodes?from=200"), "201–225 of 250", `href="?from=175">← previous`)
 	for _, from := range []string{"250", "-1", "x", "18446744073709551615", "99999999999999999999"} {
-		want(t, page(t, s, "/nodes?from="+from), "1–100 of 250")
+		want(t, page(t, s, "/nodes?from="+from), "1–25 of 250")
 	}
 }
 
@@ -478,7 +479,10 @@ func TestEveryKindOfRecordIsReadable(t *testing.T) {
 	}
 	s := site(t)
 	s.state.Log = audit.NewLog(leaves)
-	list := page(t, s, "/records")
+	var list string
+	for from := 0; from < len(records); from += listRows {
+		list += page(t, s, fmt.Sprint("/records?from=", from))
+	}
 	for i, r := range records {
 		body := page(t, s, fmt.Sprintf("/records/%d", i))
 		want(t, body, "Record "+formatNumber(i)+": "+r.Kind().String())

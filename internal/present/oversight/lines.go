@@ -228,17 +228,23 @@ func (t *Terms) recurrence() string {
 }
 
 func (t *Terms) protection() string {
-	text := mechanism.Of(t.privacy).Guarantee(t.privacy)
+	text := t.Guarantee()
 	if t.Epsilon > 0 {
 		text = "differential privacy, " + text
 	}
+	return text + "; " + audit.Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}.String()
+}
+
+// Guarantee describes the job's differential privacy, with the conditions under which it holds.
+func (t *Terms) Guarantee() string {
+	text := mechanism.Of(t.privacy).Guarantee(t.privacy)
 	if t.EpsilonAlone > 0 {
 		text += fmt.Sprintf(" and epsilon %.2f otherwise", t.EpsilonAlone)
 	}
 	if t.WindowDays > 0 {
 		text += fmt.Sprintf(", over all runs; each run reads a window of %dd", t.WindowDays)
 	}
-	return text + "; " + audit.Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}.String()
+	return text
 }
 
 // grouping describes how secure aggregation groups the nodes. A job update that changes the

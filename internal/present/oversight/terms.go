@@ -97,6 +97,16 @@ func TermsOf(records []audit.Record, job string) *Terms {
 	return jobs[job]
 }
 
+// AffectsTerms reports whether [Jobs.Read] needs the records of a kind.
+func AffectsTerms(kind audit.Kind) bool {
+	switch kind {
+	case audit.KindJobSubmitted, audit.KindJobTerms, audit.KindJobUpdated, audit.KindUpdateSettled,
+		audit.KindStartModel, audit.KindJobControlled, audit.KindDecision, audit.KindRestored:
+		return true
+	}
+	return false
+}
+
 // Read updates the terms with the next record of the audit log.
 func (jobs Jobs) Read(record audit.Record) {
 	of := func(job string) *Terms {

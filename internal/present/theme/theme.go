@@ -25,9 +25,10 @@ type Fact struct{ Name, Value, Note, Link string }
 func Style() string { return style + plot.Style }
 
 // New returns an empty template that can use the components. A standalone page can inline the style
-// sheet with the function `style`.
+// sheet with the function `style`. The function `commands` marks the commands in a sentence.
 func New(name string) *template.Template {
 	return template.Must(template.New(name).Funcs(template.FuncMap{
-		"style": func() template.CSS { return template.CSS(Style()) },
+		"style":    func() template.CSS { return template.CSS(Style()) },
+		"commands": markCommands,
 	}).Parse(components))
 }

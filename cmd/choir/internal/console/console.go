@@ -186,10 +186,11 @@ func (p *Proxy) startSession(secret string) bool {
 
 func equalSecrets(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// contentPolicy is a Content-Security-Policy that allows only the pages' style sheet and icon. The
-// proxy sets the header itself, so that a malicious coordinator cannot run scripts in the browser.
+// contentPolicy is a Content-Security-Policy that allows only the pages' style sheet, icon and
+// filter forms. The proxy sets the header itself, so that a malicious coordinator cannot run
+// scripts in the browser.
 const contentPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; " +
-	"form-action 'none'; frame-ancestors 'none'"
+	"form-action 'self'; frame-ancestors 'none'"
 
 // forward fetches a page from a coordinator and sends it to the browser. The coordinator receives
 // only the path and query of the browser's request. The browser receives only the page, its status
