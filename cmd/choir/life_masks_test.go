@@ -1,7 +1,9 @@
 package main
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"time"
 )
 
@@ -46,7 +48,14 @@ func (l *life) requireMasks() bool {
 func (l *life) checkMasked(s *lifeShop) {
 	status, err := s.node.Status()
 	l.must(err)
+	if declined := fmt.Sprint(status.Declined); l.restores == 0 &&
+		strings.Contains(declined, "another set of nodes") {
+		l.failf(ruleWorks, "%s does not recognise its fixed set: %s", s.name, declined)
+	}
 	for _, sent := range status.Sent {
+		if sent.Policy == "masked" && !s.moved.IsZero() && sent.Time.After(s.moved) {
+			l.counts["masked updates after a move"]++
+		}
 		demanded := !s.pinned.IsZero() && !sent.Time.Before(s.pinned)
 		if sent.Policy != "masked" && (demanded || l.jobs[sent.Job].masked) {
 			l.failf(ruleMasked, "%s sent %+v", s.name, sent)

@@ -28,6 +28,9 @@ var lifeOperations = []lifeOperation{
 	{"recur", 3, func(l *life) bool { return l.submit("every: 3m" + pick(l, "", "", "\ncanary: 50%")) }},
 	{"train for personal models", 2, func(l *life) bool { return l.submit("personalise: true") }},
 	{"train with masks", 4, (*life).submitMasked},
+	{"recur with masks", 1, func(l *life) bool {
+		return l.submit("privacy: {updates: masked}\nevery: 3m")
+	}},
 	{"train with the codec", 4, (*life).submitCoded},
 	{"train with few bits", 1, func(l *life) bool {
 		return l.submit("compression: {bits: 11, rounding: stochastic}")
@@ -65,6 +68,8 @@ var lifeOperations = []lifeOperation{
 	{"give feedback in parts", 2, (*life).feedbackInParts},
 	{"narrow an offer", 2, (*life).narrow},
 	{"switch a node", 3, (*life).switchNode},
+	{"move a node", 1, (*life).moveNode},
+	{"lose a machine", 1, (*life).loseMachine},
 	{"succeed an old till", 1, (*life).succeedOldTill},
 	{"slow and cut a line", 1, (*life).slowLine},
 	{"replace the coordinator", 1, (*life).replaceCoordinator},
@@ -91,8 +96,7 @@ func (k orderKind) operations() (all []lifeOperation) {
 			lifeOperation{"sell new values", 4, (*life).sellNewValues},
 			lifeOperation{"switch sharing", 2, (*life).switchSharing},
 			lifeOperation{"update a job", 3, (*life).updateJob},
-			lifeOperation{"restore rows", 2, (*life).restoreRows},
-			lifeOperation{"move a node", 1, (*life).moveNode})
+			lifeOperation{"restore rows", 2, (*life).restoreRows})
 	}
 	return all
 }

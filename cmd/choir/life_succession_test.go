@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
@@ -68,8 +69,66 @@ func (l *life) restoreRows() bool {
 	return true
 }
 
-// moveNode moves a shop to a new machine, where it has a new name.
+// moveNode moves a shop to a new machine, where it has a new name but the same place in fixed sets.
 func (l *life) moveNode() bool {
+	return l.replaceMachine(func(m *removal, s *lifeShop, to string) {
+		export, restore := m.moveSteps(to)
+		l.must(m.runKilled(s.name, 0, export))
+		l.must(m.runKilled(to, 0, restore))
+		l.finishesMove(s.name, to, func() { m.finishMove(s.name) })
+		if move, _ := node.ReadMove(l.path(to)); !move.KeptPlace {
+			l.failf(ruleWorks, "%s does not have the place of %s", to, s.name)
+		}
+		if plan := l.choir("status -o json"); strings.Contains(plan, s.name+": left") {
+			l.failf(rulePrinted, "the move counts as a departure: %s", plan)
+		}
+		s.name, s.moved = to, time.Now()
+	})
+}
+
+// loseMachine restores a shop on a new machine, from a backup that lacks its last erasure.
+func (l *life) loseMachine() bool {
+	replaced := l.replaceMachine(func(m *removal, s *lifeShop, to string) {
+		const flags = "./rows.backup --config ./%s.yaml --passphrase-file ./pass"
+		l.choir("data backup --force "+flags, s.name)
+		erased, lost := l.eraseAt(s), s.name
+		l.choir("cluster revoke %s --yes", lost)
+		m.machine(to).stop()
+		s.name, s.moved = to, time.Time{}
+		l.choir("data restore --trust-log "+flags, to)
+		alerts := func() string { return l.choir("node status --config ./%s.yaml", to) }
+		m.wantText(alerts(), "you erased on "+lost)
+		if erased {
+			l.owned(s, "erase --yes", s.erased.customer)
+		}
+		l.choir("node erasures --confirm-restore --config ./%s.yaml", to)
+		if text := alerts(); strings.Contains(text, "you erased on") {
+			l.failf(rulePrinted, "after the confirmation:\n%s", text)
+		}
+	})
+	if replaced {
+		l.regroup()
+	}
+	return replaced
+}
+
+// regroup follows the advice for a change of membership. It may skip jobs, such as for an offline
+// shop.
+func (l *life) regroup() {
+	time.Sleep(5 * time.Second)
+	var done struct{ Jobs []string }
+	out, _ := l.try("job regroup --all --yes -o json")
+	l.must(json.Unmarshal([]byte(out), &done))
+	for _, job := range done.Jobs {
+		l.counts["jobs regrouped"]++
+		if l.decisions[job] == "approve" {
+			delete(l.decisions, job)
+		}
+	}
+}
+
+// replaceMachine stops a shop, lets `transfer` bring it to the node `to`, and starts that node.
+func (l *life) replaceMachine(transfer func(m *removal, s *lifeShop, to string)) bool {
 	s := pick(l, l.running()...)
 	if s == nil {
 		return false
@@ -80,11 +139,8 @@ func (l *life) moveNode() bool {
 	m, to := &removal{life: l, policy: settings}, s.name+"-"+l.jobName()
 	l.tell("   %s to %s", s.name, to)
 	l.switchOff(s)
-	export, restore := m.moveSteps(to)
-	l.must(m.runKilled(s.name, 0, export))
-	l.must(m.runKilled(to, 0, restore))
-	l.finishesMove(s.name, to, func() { m.finishMove(s.name) })
-	s.name, s.fingerprint = to, l.choir("node fingerprint --config ./%s.yaml", to)
+	transfer(m, s, to)
+	s.fingerprint = l.choir("node fingerprint --config ./%s.yaml", to)
 	l.switchOn(s)
 	for i := range l.releases {
 		l.releases[i].moved = true

@@ -46,7 +46,7 @@ const lifeSteps, orderSteps = 24, 30
 var lifeEvidence = []string{"labels matured", "splits compared", "straddling rows skipped",
 	"histories compared", "purchases compared", "local items offered", "basket models compared",
 	"rare pairs dropped", "values added", "train privately on orders", "move a node", "update a job",
-	"restore rows"}
+	"restore rows", "masked updates after a move", "lose a machine", "jobs regrouped"}
 
 // lifeOnly lists the steps to replay with full logs, such as "0,4,7". Empty means all steps.
 func lifeOnly() string { return tier.Setting("STEPS") }
@@ -120,6 +120,11 @@ func drawLife(seed uint64) (steps []lifeStep) {
 	}
 	if rng.IntN(3) == 0 {
 		early[4+rng.IntN(3)] = "require an officer"
+	}
+	if seed%3 == 0 {
+		for i, name := range []string{"recur with masks", "move a node", "wait", "lose a machine", "wait"} {
+			early[7+i] = name
+		}
 	}
 	length := lifeSteps
 	if kind.hasOrders() {

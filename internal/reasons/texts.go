@@ -132,7 +132,7 @@ var texts = map[Code]string{
 
 	NotReleased: "the previous release stays in use: %s",
 	NoMetric:    "the new model's %s could not be computed from the validation rows",
-	NotBetter:   "%s is %s for the release in use and %s for the new model",
+	NotBetter:   "pooled %s is %s for the release in use and %s for the new model",
 	TooFewReviews: "the new model must be clearly better, " +
 		"but too few nodes have compared the models row by row",
 	LossNotLower: "%s; on the newest %s validation rows, the new model's loss is %s",
