@@ -52,6 +52,10 @@ func (c *Coordinator) update(
 	if _, err := c.checkJob(ctx, doing, req, func() error { return nil }); err != nil {
 		return nil, err
 	}
+	routine, err := c.routineOf(req)
+	if err != nil {
+		return nil, err
+	}
 	inheritDefaults(req, j.MustSpec())
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli(),
 		Backtest: c.backtestOf(req), TableSettings: c.tableSettingsOf(req)}
@@ -68,12 +72,15 @@ func (c *Coordinator) update(
 	}
 	repeated := done(s)
 	if req.DryRun {
-		return c.previewUpdate(ctx, s, cmd, repeated)
+		return c.previewUpdate(ctx, s, cmd, routine, repeated)
 	}
-	var err error
 	if !repeated {
 		err = c.proposer.Commit(ctx,
 			&choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}, done)
+	}
+	change, immediate := c.routineChange(j, routine)
+	if err == nil && change != nil {
+		err = c.proposer.Commit(ctx, change, nil)
 	}
 	if err != nil {
 		return nil, rpcError(doing, err)
@@ -83,6 +90,7 @@ func (c *Coordinator) update(
 		return nil, rpcError("the job was updated, but the changes cannot be listed", err)
 	}
 	update.Repeated = repeated
+	update.Immediate = c.withNextRun(ctx, c.replica.State(), name, immediate)
 	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
 	// The updated job may now invite additional nodes, so repeat the privacy check for jobs that
 	// are neither private nor masked. Coordinators could subtract such a job's results from another

@@ -10,12 +10,17 @@ import (
 
 // previewUpdate describes a job update without committing it.
 func (c *Coordinator) previewUpdate(
-	ctx context.Context, s *state.State, cmd *choirv1.SubmitJob, repeated bool,
+	ctx context.Context, s *state.State, cmd *choirv1.SubmitJob, routine *choirv1.JobRoutine,
+	repeated bool,
 ) (_ *choirv1.SubmitJobReply, err error) {
 	const doing = "check job update"
+	change, immediate := c.routineChange(s.Jobs[cmd.Spec.Name], routine)
 	if !repeated {
 		s, err = c.proposer.Preview(ctx, s,
 			&choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}})
+	}
+	if err == nil && change != nil {
+		s, err = c.proposer.Preview(ctx, s, change)
 	}
 	if err != nil {
 		return nil, rpcError(doing, err)
@@ -28,7 +33,7 @@ func (c *Coordinator) previewUpdate(
 	if err != nil {
 		return nil, rpcError(doing, err)
 	}
-	update.Repeated = repeated
+	update.Repeated, update.Immediate = repeated, c.withNextRun(ctx, s, j.Name, immediate)
 	return &choirv1.SubmitJobReply{Name: j.Name, Update: update}, nil
 }
 

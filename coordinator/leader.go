@@ -21,6 +21,7 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	defer wg.Wait()
 	wg.Go(func() { c.reconcile(ctx) })
 	wg.Go(func() { c.expireDevices(ctx) })
+	wg.Go(func() { c.deleteSurplus(ctx) })
 	wg.Go(func() {
 		c.negotiateProtocol(ctx)
 		c.move(ctx)

@@ -60,6 +60,9 @@ func (c *Coordinator) submit(
 	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli(),
 		Backtest: c.backtestOf(req), TableSettings: c.tableSettingsOf(req)}
+	if cmd.Routine, err = c.routineOf(req); err != nil {
+		return nil, err
+	}
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}

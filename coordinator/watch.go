@@ -39,6 +39,13 @@ func (c *Coordinator) report(old, now *state.State) {
 		}
 	}
 	for model, rs := range now.Releases {
+		for i, was := range old.Releases[model] {
+			if rs[i].Deleted && !was.Deleted {
+				for _, v := range was.Variants {
+					c.blobKeeper.obsolete.add(c.deps.Now(), v.Blob)
+				}
+			}
+		}
 		for _, rel := range rs[len(old.Releases[model]):] {
 			if f := c.deps.Observe.Released; f != nil {
 				f(c.cfg.Name, model, rel.Version)

@@ -17,7 +17,7 @@ var jobOnlyKeys = []string{
 	"protocol", "present_percent", "seen", "keep_models", "purpose", "parties",
 	"minimum_validation_rows",
 	// An experiment trains only once, from scratch.
-	"every", "window", "start",
+	"every", "at", "keep_releases", "window", "start",
 	// An experiment publishes no release.
 	"model", "publish", "canary", "unseen", "alert", "unsure", "validation", "gate_int8", "prune",
 	"gate_pruned", "gate_student", "gate_answers", "student", "student_hidden", "student_rows",

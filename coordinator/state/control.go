@@ -46,6 +46,9 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	if c.Action == actionExtend && c.Extension != nil {
 		return t.extendSchema(j, c)
 	}
+	if c.Action == audit.ActionRoutine && c.Routine != nil {
+		return t.setRoutine(j, c)
+	}
 	if c.Action == actionRetrain {
 		return t.retrain(j, c)
 	}

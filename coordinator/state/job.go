@@ -63,6 +63,8 @@ type Job struct {
 	// Wakes is the time of an idle job's next run, in Unix milliseconds. It is 0 if the job is not
 	// idle.
 	Wakes int64 `json:",omitempty"`
+	// Routine holds the time of day of the job's runs, and how many releases it keeps.
+	Routine routine `json:",omitzero"`
 	// Served is the blob of the model that nodes currently serve. The run's new model is released
 	// only if it is better.
 	Served Digest `json:",omitzero"`

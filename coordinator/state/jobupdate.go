@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/capability"
+	"choir.example/internal/job/timetable"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
@@ -119,7 +120,7 @@ func (s *State) Owed(j *Job) int64 {
 	if j.Update == nil || !j.restsAsPlanned() || s.WhyUpdateWaits(j) != "" {
 		return owed
 	}
-	return max(owed, j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs))
+	return max(owed, j.WakesWithUpdate())
 }
 
 // updateJob stores new settings for a job in Job.Update, where they wait until the leader applies
@@ -376,6 +377,9 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	if spec.KeepModels != was.KeepModels {
 		j.Keep = t.modelsToKeep(spec)
 	}
+	if j.Routine.At != "" && spec.EveryMs != was.EveryMs { // the new interval counts from this run
+		j.Routine.Earliest = c.TimeMs - timetable.Day/2
+	}
 	record := &audit.UpdateSettled{Job: j.Name, Spec: sha256.Sum256(j.Spec),
 		EndsApproval: u.Beyond && !u.Approved}
 	if record.EndsApproval {
@@ -387,7 +391,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	j.Wakes, j.Replaces = c.TimeMs, 0
 	t.setReason(j, nil)
 	if spent {
-		j.Wakes += int64(spec.EveryMs)
+		j.Wakes = j.scheduleAfter(spec, c.TimeMs)
 		t.setReason(j, reasons.New(reasons.AwaitsPeriod))
 	}
 	j.Runs.MayTry, j.Runs.Due, j.Ending.Resumes = false, 0, false

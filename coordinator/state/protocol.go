@@ -101,6 +101,13 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.DeleteRelease.version":  protocol.Retention,
 	"choir.v1.DeleteRelease.time_ms":  protocol.Retention,
 
+	"choir.v1.SubmitJob.routine":        protocol.Routines,
+	"choir.v1.ControlJob.routine":       protocol.Routines,
+	"choir.v1.JobRoutine.at":            protocol.Routines,
+	"choir.v1.JobRoutine.keep_releases": protocol.Routines,
+	"choir.v1.JobRoutine.starts_ms":     protocol.Routines,
+	"choir.v1.DeleteRelease.surplus":    protocol.Routines,
+
 	"choir.v1.CreateToken.uses":        protocol.ReusableTokens,
 	"choir.v1.Command.restore_cluster": protocol.Restores,
 	"choir.v1.RestoreCluster.record":   protocol.Restores,

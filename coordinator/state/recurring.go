@@ -35,15 +35,15 @@ func Again(job string, time int64, term uint64) *choirv1.Command {
 	}}}
 }
 
-// beginRest makes a recurring job idle and schedules its next run. The run is due one interval
-// (spec.EveryMs) after the time `from`, which is in Unix milliseconds.
+// beginRest makes a recurring job idle and schedules its next run. The last run ended at the time
+// `from`, which is in Unix milliseconds.
 func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason *reasons.Reason) {
-	j.Wakes, j.Runs.MayTry = from+int64(spec.EveryMs), false
+	j.Wakes, j.Runs.MayTry = j.scheduleAfter(spec, from), false
 	t.setReason(j, reason)
 	// The run that just ended was a trial, which must not shift the regular schedule. The next run
 	// therefore keeps its original due time. If necessary, it is postponed so that the nodes can
 	// rest for a quarter of the job's interval.
-	if j.Runs.Due > 0 {
+	if j.Runs.Due > 0 && j.Routine.At == "" {
 		j.Wakes = min(j.Wakes, max(j.Runs.Due, from+int64(spec.EveryMs/4)))
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionRest, Spec: sha256.Sum256(j.Spec)})
@@ -83,6 +83,9 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 	}
 	spec := j.MustSpec()
 	j.Runs.MayTry = false
+	if !plan.Trial {
+		j.Routine.advance(c, int64(spec.EveryMs))
+	}
 	t.replaceIncomparable(j, spec, c.Baseline)
 	why, err := t.whyHeld(j, spec, c.Baseline)
 	if err != nil {
@@ -94,7 +97,7 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 	if why != nil {
 		t.setReason(j, why)
 		if !plan.Trial {
-			j.Wakes = c.TimeMs + int64(spec.EveryMs)
+			j.Wakes = j.scheduleAfter(spec, c.TimeMs)
 		}
 		return nil
 	}

@@ -110,6 +110,9 @@ func (t *transition) deleteRelease(c *choirv1.DeleteRelease) error {
 	if !ok || c.Version == 0 {
 		return fmt.Errorf("model %q has no release %d", c.Model, c.Version)
 	}
+	if c.Surplus && !slices.Contains(t.Surplus(c.Model), c.Version) {
+		return fmt.Errorf("delete surplus release %d of %s: %w", c.Version, c.Model, ErrStale)
+	}
 	if err := t.checkDeletable(r); err != nil {
 		return err
 	}
@@ -117,7 +120,7 @@ func (t *transition) deleteRelease(c *choirv1.DeleteRelease) error {
 	// them must not write one either.
 	if c.TimeMs > 0 && !r.Deleted {
 		t.recordDate(c.TimeMs)
-		t.record(&audit.ReleaseDeleted{Model: r.Model, Version: r.Version})
+		t.record(&audit.ReleaseDeleted{Model: r.Model, Version: r.Version, Surplus: c.Surplus})
 	}
 	r.Deleted = true
 	t.replaceRelease(r)

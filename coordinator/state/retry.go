@@ -55,8 +55,8 @@ type Ending struct {
 // maxFirstRetryDelay is the maximum delay before the first retry.
 const maxFirstRetryDelay = time.Minute
 
-// retryDelay returns how long a job waits before a retry, in milliseconds. `runs` is the number of
-// consecutive runs that ended as RunFailed or RunHeld.
+// retryDelay returns how long a job waits before a retry, in milliseconds, unless a regular run is
+// due earlier. `runs` is the number of consecutive runs that ended as RunFailed or RunHeld.
 func retryDelay(spec *choirv1.JobSpec, runs uint32) int64 {
 	every := int64(spec.EveryMs)
 	return min(min(maxFirstRetryDelay.Milliseconds(), every/8)<<min(runs-1, 30), every)
@@ -90,7 +90,7 @@ func (t *transition) finishRun(
 	t.beginRest(j, spec, now, reason)
 	j.Ending = Ending{Outcome: outcome, Time: now, Owed: j.Ending.overdueSince(now),
 		Held: j.Ending.Held + 1}
-	j.retryAt(now+retryDelay(spec, j.Ending.Held), j.Runs.Due)
+	j.retryAt(min(now+retryDelay(spec, j.Ending.Held), j.scheduleAfter(spec, now)), j.Runs.Due)
 }
 
 // retryAt schedules a job's retry at the time `at`, but no earlier than `due`. After an
@@ -116,7 +116,7 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 	}
 	e := &j.Ending
 	e.Failed, e.Time, e.Owed = e.Failed+1, now, e.overdueSince(now)
-	pause := retryDelay(spec, e.Failed)
+	pause, regular := retryDelay(spec, e.Failed), j.scheduleAfter(spec, now)
 	// j.Wakes, the time of the next run, is 0 while a run is in progress. If it is not 0, the job
 	// failed before its run started, so there is no interrupted run to record.
 	if j.Wakes == 0 {
@@ -130,7 +130,7 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 		if a := t.Ledger.Accounts[j.Name]; a != nil {
 			e.Resumes = pause < int64(spec.EveryMs) && !a.Shared && !j.hasOnlyVoidRounds(spec)
 			if !e.Resumes {
-				pause = int64(spec.EveryMs)
+				pause = regular - now
 			}
 		}
 	}
@@ -140,7 +140,7 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 	if j.Runs.MayTry {
 		due = j.Wakes
 	}
-	j.retryAt(now+pause, due)
+	j.retryAt(min(now+pause, regular), due)
 	j.Runs.MayTry = false
 	if e.Failed > 1 {
 		t.setReason(j, reasons.New(reasons.RunsFailed, e.Failed, reason))

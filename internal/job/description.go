@@ -72,6 +72,9 @@ type Description struct {
 	// retrain this long after each run, such as 24h; 0 trains once. See
 	// docs/how-to/run-jobs.md#recurring-jobs
 	Every time.Duration `yaml:"every"`
+	// time of day and time zone at which runs start, such as "03:30 Europe/Berlin". With it, every
+	// must be whole days, and defaults to 24h. See docs/reference/jobs.md#time-of-day
+	At string `yaml:"at"`
 	// for a private job: use only rows that first reached their node within this many days, such as
 	// 30d. Each day's rows have their own privacy budget. See
 	// docs/explanation/differential-privacy.md#jobs-that-recur
@@ -154,6 +157,9 @@ type Description struct {
 	Seen           time.Duration `yaml:"seen"` // nodes seen within this time count as active
 	// number of past rounds whose models the coordinators keep
 	KeepModels uint32 `yaml:"keep_models"`
+	// number of the job's releases whose files the coordinators keep; 0 keeps all. See
+	// docs/reference/jobs.md#old-releases
+	KeepReleases uint32 `yaml:"keep_releases"`
 }
 
 // The valid values of a job's `release` setting.
@@ -174,3 +180,10 @@ func Defaults() Description {
 		PresentPercent: 50, Seen: 24 * time.Hour, KeepModels: jobspec.DefaultKeepModels,
 	}
 }
+
+// RoutineLines follow the key `every` in the job files that choir writes.
+const RoutineLines = `# To start runs at a time of day, such as after the nightly import:
+# at: 03:30 Europe/Berlin
+# Older releases are deleted, unless they are still needed.
+keep_releases: 30
+`

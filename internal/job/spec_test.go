@@ -15,8 +15,9 @@ import (
 )
 
 // localKeys are the keys that specify which files to read and how. The files' contents are sent
-// instead of these keys. The backtest is sent beside the specification.
-var localKeys = []string{"schema", "validation", "public", "read", "backtest"}
+// instead of these keys. The backtest and the routine are sent beside the specification.
+var localKeys = []string{"schema", "validation", "public", "read", "backtest", "at",
+	"keep_releases"}
 
 // otherValues holds a valid non-default value for each key for which change cannot generate one.
 var otherValues = map[string]any{

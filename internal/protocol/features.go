@@ -268,6 +268,8 @@ const (
 	Remarks Feature = V6
 	// Totals adds the history keys totals and plans, and entity columns that keep their ids.
 	Totals Feature = V6
+	// Routines adds the job keys at and keep_releases.
+	Routines Feature = V6
 
 	// Privacy
 	//

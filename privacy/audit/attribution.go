@@ -43,8 +43,10 @@ func IsAct(before, record Record) bool {
 	switch r := record.(type) {
 	case *TokenCreated, *TokenRevoked, *NodeRevoked, *PersonRevoked, *OfficerAdmitted,
 		*CoordinatorApproved, *CoordinatorRemoved, *CoordinatorRenewed, *RootRotated,
-		*JobSubmitted, *JobUpdated, *ReleaseDeleted, *Decision, *Order:
+		*JobSubmitted, *JobUpdated, *Decision, *Order:
 		return true
+	case *ReleaseDeleted:
+		return !r.Surplus
 	case *UpdateSettled:
 		return r.Withdrawn
 	case *RolledOut:

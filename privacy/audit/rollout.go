@@ -118,15 +118,26 @@ func (h *history) recordRelease(r *Released) {
 	}
 }
 
+// ActionRoutine is a value of the Action field in a [JobControlled] record. It changes the time of
+// day of the job's runs, or how many releases the job keeps.
+const ActionRoutine = "routine"
+
 // ReleaseDeleted records the deletion of a release's files from the coordinators.
 type ReleaseDeleted struct {
 	Model   string
 	Version uint64
+	Surplus bool // deleted because of its job's keep_releases, not by a person
 }
 
 func (r *ReleaseDeleted) visit(v visitor) {
 	v.str(&r.Model)
 	v.uint(&r.Version)
+	if v.more(r.Surplus) {
+		v.bool(&r.Surplus)
+		if !r.Surplus {
+			v.fail("the optional flag for a surplus release is false; the field must be true or omitted")
+		}
+	}
 }
 
 func (h *history) deleteRelease(r *ReleaseDeleted) error {

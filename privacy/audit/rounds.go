@@ -620,9 +620,8 @@ func (h *history) control(r *JobControlled) error {
 			j.startFromServed()
 		}
 		j.resumedAt, j.unplanned = len(h.before), true
-	// This action changes only the number of models that coordinators keep, which the verifier does
-	// not track.
-	case "keep":
+	// The verifier tracks neither the files that coordinators keep nor the time of day of runs.
+	case "keep", ActionRoutine:
 	case ActionRegroup:
 		allowed = allowed && j.isOrGetsMasked()
 		j.regroups, j.approved = true, false

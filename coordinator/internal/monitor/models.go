@@ -248,7 +248,7 @@ func (a *assessor) addDegradation(v *modelView, degradation livequality.Degradat
 		c.Cure = fmt.Sprintf("check the nodes' exports; new rows will show whether release %d "+
 			"performs better; nodes report one value per day (UTC), so this alert stays until they have "+
 			"measured it on a later day's rows", v.Release)
-	} else if before, ok := a.rollbackTarget(v.release); ok {
+	} else if before, ok := a.State.RollbackTarget(v.release); ok {
 		c.Cure += fmt.Sprintf("; if release %d is the cause, run choir model rollback %s --to %d",
 			v.Release, v.Model, before.Version)
 	}
@@ -267,18 +267,6 @@ func retrainHint(j *state.Job) string {
 		return "run choir job resume " + j.Name
 	}
 	return "the next runs of job " + j.Name + " will train on the new data"
-}
-
-// rollbackTarget returns the release to suggest for a rollback from r. This is the newest earlier
-// release that is still available and has a different model file.
-func (a *assessor) rollbackTarget(r state.Release) (state.Release, bool) {
-	for _, old := range slices.Backward(a.State.Releases[r.Model]) {
-		if old.Version < cmp.Or(r.From, r.Version) && !old.Deleted && old.Withheld() == "" &&
-			old.Variants[0].Blob != r.Variants[0].Blob {
-			return old, true
-		}
-	}
-	return state.Release{}, false
 }
 
 // firstAfter returns the first published release after the given version for which fits(release) is

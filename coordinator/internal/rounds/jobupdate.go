@@ -211,7 +211,7 @@ func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job
 		// they may fix the problem.
 		return now
 	}
-	return max(j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs), 1)
+	return max(j.WakesWithUpdate(), 1)
 }
 
 // NextRun returns when an idle recurring job starts its next run, in Unix milliseconds. It takes a

@@ -9,6 +9,7 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/job/timetable"
 	"choir.example/internal/protocol"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
@@ -45,6 +46,10 @@ func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) e
 	cmd := state.Again(j.Name, now, term)
 	again := cmd.GetControlJob()
 	again.Plan = plan.Message()
+	// A leader that does not know the zone leaves the job its stored start times.
+	if starts, _ := timetable.New(j.Routine.At, rs.Config.Now()); starts != nil {
+		again.Routine = &choirv1.JobRoutine{At: j.Routine.At, StartsMs: starts}
+	}
 	if again.Baseline, err = rs.baseline(ctx, p, j.Updated != nil); err != nil {
 		return err
 	}
@@ -186,6 +191,9 @@ func (rs *Rounds) DescribeRun(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
 	out.Plan = j.Plan.Message()
+	if j.Routine.At != "" && !j.Ended() {
+		out.Notes = append(out.Notes, "runs start at "+j.Routine.At)
+	}
 	if j.Plan.Trial && j.Wakes > 0 && j.Ending.Outcome != state.RunReleased {
 		out.Notes = append(out.Notes, review.TrialLost)
 	}

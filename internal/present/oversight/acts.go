@@ -157,6 +157,8 @@ func describeControl(r *audit.JobControlled) string {
 		return fmt.Sprintf("continued job %s; extra rounds: %d", r.Job, r.Rounds)
 	case "keep":
 		return fmt.Sprintf("changed how many models job %s keeps", r.Job)
+	case audit.ActionRoutine:
+		return "changed the time of day or keep_releases of job " + r.Job
 	case audit.ActionRegroup:
 		return "regrouped job " + r.Job
 	case "stop":

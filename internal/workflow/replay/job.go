@@ -8,6 +8,7 @@ import "choir.example/internal/job"
 // possible.
 func AdaptJob(d *job.Description) {
 	d.Every, d.Publish, d.Canary, d.Where, d.Start = Day, "", 0, "", ""
+	d.At, d.KeepReleases = "", 0
 	d.Prune, d.StudentRows, d.StudentEpochs = 0, 1, 0
 	if d.Student.Name == "" && len(d.Student.Layers) == 0 {
 		d.StudentHidden = 1

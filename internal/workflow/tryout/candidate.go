@@ -97,5 +97,5 @@ schema: %s
 %s
 # To train only once, remove the next line.
 every: 24h
-%s`, m.Name, name, schema, rule, m.candidate.yaml)
+%s%s`, m.Name, name, schema, rule, job.RoutineLines, m.candidate.yaml)
 }

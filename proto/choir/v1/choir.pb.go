@@ -10172,7 +10172,10 @@ type SubmitJobRequest struct {
 	TableSettings []byte `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"`
 	// With update, checks and describes the job update without committing it. Coordinators before
 	// protocol 5 ignore this field, so check the protocol first.
-	DryRun        bool `protobuf:"varint,210,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,210,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// In a job update it applies at once; if it is absent, the job keeps its routine. Coordinators
+	// before protocol 6 ignore this field, so check the protocol first.
+	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10277,6 +10280,13 @@ func (x *SubmitJobRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *SubmitJobRequest) GetRoutine() *JobRoutine {
+	if x != nil {
+		return x.Routine
+	}
+	return nil
+}
+
 type SubmitJobReply struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -10347,9 +10357,10 @@ type JobUpdate struct {
 	Anew     bool         `protobuf:"varint,2,opt,name=anew,proto3" json:"anew,omitempty"`         // true if the next run collects statistics and trains a new model from scratch
 	Replaces bool         `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"` // true if the new model cannot be compared with the served model
 	// What else must happen before the update takes effect, and how to make it happen.
-	Waits         string `protobuf:"bytes,4,opt,name=waits,proto3" json:"waits,omitempty"`
-	BeginsMs      int64  `protobuf:"varint,5,opt,name=begins_ms,json=beginsMs,proto3" json:"begins_ms,omitempty"` // Unix time of the first run with the new settings; 0 if not yet known
-	Repeated      bool   `protobuf:"varint,6,opt,name=repeated,proto3" json:"repeated,omitempty"`                 // in SubmitJobReply, true if the request changed nothing
+	Waits         string       `protobuf:"bytes,4,opt,name=waits,proto3" json:"waits,omitempty"`
+	BeginsMs      int64        `protobuf:"varint,5,opt,name=begins_ms,json=beginsMs,proto3" json:"begins_ms,omitempty"` // Unix time of the first run with the new settings; 0 if not yet known
+	Repeated      bool         `protobuf:"varint,6,opt,name=repeated,proto3" json:"repeated,omitempty"`                 // in SubmitJobReply, true if the request changed nothing but the routine
+	Immediate     []*JobChange `protobuf:"bytes,320,rep,name=immediate,proto3" json:"immediate,omitempty"`              // in SubmitJobReply, the changes to the job's routine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10424,6 +10435,13 @@ func (x *JobUpdate) GetRepeated() bool {
 		return x.Repeated
 	}
 	return false
+}
+
+func (x *JobUpdate) GetImmediate() []*JobChange {
+	if x != nil {
+		return x.Immediate
+	}
+	return nil
 }
 
 type JobChange struct {
@@ -14663,11 +14681,12 @@ type SubmitJob struct {
 	// If true, spec replaces the settings of the recurring job with the same name, from its next run.
 	Update bool `protobuf:"varint,80,opt,name=update,proto3" json:"update,omitempty"`
 	// True if the terms of a masked or private job allow statistics to be collected again.
-	Renews        bool      `protobuf:"varint,81,opt,name=renews,proto3" json:"renews,omitempty"`
-	Reshapes      bool      `protobuf:"varint,82,opt,name=reshapes,proto3" json:"reshapes,omitempty"`                                // with update, true if the job's existing models are incompatible with spec
-	Terms         []byte    `protobuf:"bytes,83,opt,name=terms,proto3" json:"terms,omitempty"`                                       // with update, Task.terms of the job against which reshapes was computed
-	Backtest      *Backtest `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"`                                // see SubmitJobRequest.backtest
-	TableSettings []byte    `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"` // see SubmitJobRequest.table_settings
+	Renews        bool        `protobuf:"varint,81,opt,name=renews,proto3" json:"renews,omitempty"`
+	Reshapes      bool        `protobuf:"varint,82,opt,name=reshapes,proto3" json:"reshapes,omitempty"`                                // with update, true if the job's existing models are incompatible with spec
+	Terms         []byte      `protobuf:"bytes,83,opt,name=terms,proto3" json:"terms,omitempty"`                                       // with update, Task.terms of the job against which reshapes was computed
+	Backtest      *Backtest   `protobuf:"bytes,190,opt,name=backtest,proto3" json:"backtest,omitempty"`                                // see SubmitJobRequest.backtest
+	TableSettings []byte      `protobuf:"bytes,200,opt,name=table_settings,json=tableSettings,proto3" json:"table_settings,omitempty"` // see SubmitJobRequest.table_settings
+	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`                                  // not with update
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14786,6 +14805,76 @@ func (x *SubmitJob) GetTableSettings() []byte {
 	return nil
 }
 
+func (x *SubmitJob) GetRoutine() *JobRoutine {
+	if x != nil {
+		return x.Routine
+	}
+	return nil
+}
+
+// JobRoutine holds the job keys that only coordinators use. They are not part of the job terms.
+type JobRoutine struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	At           string                 `protobuf:"bytes,1,opt,name=at,proto3" json:"at,omitempty"`                                          // time of day and zone at which runs start, such as "03:30 Europe/Berlin"
+	KeepReleases uint32                 `protobuf:"varint,2,opt,name=keep_releases,json=keepReleases,proto3" json:"keep_releases,omitempty"` // number of releases whose files are kept; 0 keeps all
+	// Filled in by a coordinator: the Unix time of one daily start, and of each later one that does
+	// not come 24 hours after the previous day's.
+	StartsMs      []int64 `protobuf:"varint,3,rep,packed,name=starts_ms,json=startsMs,proto3" json:"starts_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobRoutine) Reset() {
+	*x = JobRoutine{}
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobRoutine) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobRoutine) ProtoMessage() {}
+
+func (x *JobRoutine) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobRoutine.ProtoReflect.Descriptor instead.
+func (*JobRoutine) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+}
+
+func (x *JobRoutine) GetAt() string {
+	if x != nil {
+		return x.At
+	}
+	return ""
+}
+
+func (x *JobRoutine) GetKeepReleases() uint32 {
+	if x != nil {
+		return x.KeepReleases
+	}
+	return 0
+}
+
+func (x *JobRoutine) GetStartsMs() []int64 {
+	if x != nil {
+		return x.StartsMs
+	}
+	return nil
+}
+
 // Reads describes the data that a job reads on nodes, as part of the job terms. It is empty for a
 // job without a schema.
 type Reads struct {
@@ -14803,7 +14892,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14815,7 +14904,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14828,7 +14917,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *Reads) GetTable() string {
@@ -14886,7 +14975,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14898,7 +14987,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14911,7 +15000,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -14964,7 +15053,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14976,7 +15065,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14989,7 +15078,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -15124,7 +15213,7 @@ type AdmitDevices struct {
 
 func (x *AdmitDevices) Reset() {
 	*x = AdmitDevices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15136,7 +15225,7 @@ func (x *AdmitDevices) String() string {
 func (*AdmitDevices) ProtoMessage() {}
 
 func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15149,7 +15238,7 @@ func (x *AdmitDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitDevices.ProtoReflect.Descriptor instead.
 func (*AdmitDevices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *AdmitDevices) GetKey() *RoundKey {
@@ -15196,7 +15285,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15208,7 +15297,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15221,7 +15310,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -15278,7 +15367,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15290,7 +15379,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15303,7 +15392,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *Share) GetNode() string {
@@ -15334,7 +15423,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15346,7 +15435,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15359,7 +15448,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -15410,7 +15499,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15422,7 +15511,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15435,7 +15524,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -15480,7 +15569,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15492,7 +15581,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15505,7 +15594,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -15551,7 +15640,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15563,7 +15652,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15576,7 +15665,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -15639,7 +15728,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15651,7 +15740,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15664,7 +15753,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Accepted) GetNode() string {
@@ -15701,7 +15790,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15713,7 +15802,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15726,7 +15815,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -15770,7 +15859,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15782,7 +15871,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15795,7 +15884,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -15867,7 +15956,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15879,7 +15968,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15892,7 +15981,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -16021,7 +16110,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16033,7 +16122,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16046,7 +16135,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -16102,7 +16191,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16114,7 +16203,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16127,7 +16216,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -16213,7 +16302,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16225,7 +16314,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16238,7 +16327,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -16317,7 +16406,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16329,7 +16418,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16342,7 +16431,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -16389,7 +16478,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16401,7 +16490,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16414,7 +16503,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -16433,7 +16522,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16445,7 +16534,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16458,7 +16547,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -16478,7 +16567,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16490,7 +16579,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16503,7 +16592,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -16529,7 +16618,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16541,7 +16630,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16554,7 +16643,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -16574,7 +16663,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16586,7 +16675,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16599,7 +16688,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -16619,7 +16708,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16631,7 +16720,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16644,7 +16733,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -16676,7 +16765,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16688,7 +16777,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16701,7 +16790,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -16765,7 +16854,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16777,7 +16866,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16790,7 +16879,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -16833,7 +16922,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16845,7 +16934,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16858,7 +16947,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -16887,7 +16976,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16899,7 +16988,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16912,7 +17001,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -16949,15 +17038,17 @@ type ControlJob struct {
 	Term          uint64    `protobuf:"varint,21,opt,name=term,proto3" json:"term,omitempty"`                   // for "again", the leader's term
 	Baseline      *Baseline `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"`            // for "again"; absent if the model has no release
 	// For "again"; absent if the run reads all rows and continues from the current model.
-	Plan          *RunPlan         `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`
-	Extension     *SchemaExtension `protobuf:"bytes,210,opt,name=extension,proto3" json:"extension,omitempty"` // for the action "extend", which also has time_ms and term
+	Plan      *RunPlan         `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`
+	Extension *SchemaExtension `protobuf:"bytes,210,opt,name=extension,proto3" json:"extension,omitempty"` // for the action "extend", which also has time_ms and term
+	// For the action "routine", which also has time_ms. For "again", it renews the start times.
+	Routine       *JobRoutine `protobuf:"bytes,320,opt,name=routine,proto3" json:"routine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16969,7 +17060,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16982,7 +17073,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -17055,6 +17146,13 @@ func (x *ControlJob) GetExtension() *SchemaExtension {
 	return nil
 }
 
+func (x *ControlJob) GetRoutine() *JobRoutine {
+	if x != nil {
+		return x.Routine
+	}
+	return nil
+}
+
 // SchemaExtension adds values that nodes have proposed to the schema of a job whose run is due.
 type SchemaExtension struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -17069,7 +17167,7 @@ type SchemaExtension struct {
 
 func (x *SchemaExtension) Reset() {
 	*x = SchemaExtension{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17081,7 +17179,7 @@ func (x *SchemaExtension) String() string {
 func (*SchemaExtension) ProtoMessage() {}
 
 func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17094,7 +17192,7 @@ func (x *SchemaExtension) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaExtension.ProtoReflect.Descriptor instead.
 func (*SchemaExtension) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *SchemaExtension) GetRevision() []byte {
@@ -17144,7 +17242,7 @@ type AddedValues struct {
 
 func (x *AddedValues) Reset() {
 	*x = AddedValues{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17156,7 +17254,7 @@ func (x *AddedValues) String() string {
 func (*AddedValues) ProtoMessage() {}
 
 func (x *AddedValues) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17169,7 +17267,7 @@ func (x *AddedValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddedValues.ProtoReflect.Descriptor instead.
 func (*AddedValues) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *AddedValues) GetNode() string {
@@ -17207,7 +17305,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17219,7 +17317,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17232,7 +17330,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *EndJob) GetJob() string {
@@ -17298,7 +17396,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17310,7 +17408,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17323,7 +17421,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -17380,7 +17478,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17392,7 +17490,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17405,7 +17503,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -17440,7 +17538,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17452,7 +17550,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17465,7 +17563,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -17494,7 +17592,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17506,7 +17604,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17519,7 +17617,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -17557,7 +17655,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17569,7 +17667,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17582,7 +17680,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -17625,7 +17723,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17637,7 +17735,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17650,7 +17748,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -17674,13 +17772,14 @@ type DeleteRelease struct {
 	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock; 0 in older logs
+	Surplus       bool                   `protobuf:"varint,320,opt,name=surplus,proto3" json:"surplus,omitempty"`           // true if the leader deletes the release because of keep_releases
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17692,7 +17791,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17705,7 +17804,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -17729,6 +17828,13 @@ func (x *DeleteRelease) GetTimeMs() int64 {
 	return 0
 }
 
+func (x *DeleteRelease) GetSurplus() bool {
+	if x != nil {
+		return x.Surplus
+	}
+	return false
+}
+
 // RollBack republishes the model of an earlier release under the next version number.
 type RollBack struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -17742,7 +17848,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17754,7 +17860,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17767,7 +17873,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *RollBack) GetModel() string {
@@ -17811,7 +17917,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17823,7 +17929,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17836,7 +17942,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -17878,7 +17984,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17890,7 +17996,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17903,7 +18009,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -17931,7 +18037,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17943,7 +18049,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17956,7 +18062,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -17980,7 +18086,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17992,7 +18098,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18005,7 +18111,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -18036,7 +18142,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18048,7 +18154,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18061,7 +18167,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -18096,7 +18202,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18108,7 +18214,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18121,7 +18227,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -18149,7 +18255,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18161,7 +18267,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18174,7 +18280,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -18199,7 +18305,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18211,7 +18317,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18224,7 +18330,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 type ListOrdersRequest struct {
@@ -18237,7 +18343,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18249,7 +18355,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18262,7 +18368,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -18290,7 +18396,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18302,7 +18408,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18315,7 +18421,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -18351,7 +18457,7 @@ type MovedNode struct {
 
 func (x *MovedNode) Reset() {
 	*x = MovedNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18363,7 +18469,7 @@ func (x *MovedNode) String() string {
 func (*MovedNode) ProtoMessage() {}
 
 func (x *MovedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18376,7 +18482,7 @@ func (x *MovedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedNode.ProtoReflect.Descriptor instead.
 func (*MovedNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *MovedNode) GetName() string {
@@ -18414,7 +18520,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18426,7 +18532,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18439,7 +18545,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -18489,7 +18595,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18501,7 +18607,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18514,7 +18620,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -18559,7 +18665,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18571,7 +18677,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18584,7 +18690,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -18628,7 +18734,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18640,7 +18746,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18653,7 +18759,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -18689,7 +18795,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18701,7 +18807,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18714,7 +18820,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -18755,7 +18861,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18767,7 +18873,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18780,7 +18886,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -18806,7 +18912,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18818,7 +18924,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18831,7 +18937,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -18853,7 +18959,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18865,7 +18971,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18878,7 +18984,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -18898,7 +19004,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18910,7 +19016,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18923,7 +19029,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -18949,7 +19055,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18961,7 +19067,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18974,7 +19080,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -19017,7 +19123,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19029,7 +19135,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[238]
+	mi := &file_choir_v1_choir_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19042,7 +19148,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -19076,7 +19182,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19088,7 +19194,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[239]
+	mi := &file_choir_v1_choir_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19101,7 +19207,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{239}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -19168,7 +19274,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19180,7 +19286,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[240]
+	mi := &file_choir_v1_choir_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19193,7 +19299,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{240}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -19272,7 +19378,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19284,7 +19390,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[241]
+	mi := &file_choir_v1_choir_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19297,7 +19403,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{241}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -19347,7 +19453,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19359,7 +19465,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[242]
+	mi := &file_choir_v1_choir_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19372,7 +19478,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{242}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -19409,7 +19515,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19421,7 +19527,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[243]
+	mi := &file_choir_v1_choir_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19434,7 +19540,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{243}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -19478,7 +19584,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19490,7 +19596,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[244]
+	mi := &file_choir_v1_choir_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19503,7 +19609,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{244}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -19544,7 +19650,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19556,7 +19662,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[245]
+	mi := &file_choir_v1_choir_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19569,7 +19675,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{245}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *OddNode) GetNode() string {
@@ -19606,7 +19712,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19618,7 +19724,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[246]
+	mi := &file_choir_v1_choir_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19631,7 +19737,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{246}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -19694,7 +19800,7 @@ type ShareableColumns struct {
 
 func (x *ShareableColumns) Reset() {
 	*x = ShareableColumns{}
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19706,7 +19812,7 @@ func (x *ShareableColumns) String() string {
 func (*ShareableColumns) ProtoMessage() {}
 
 func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[247]
+	mi := &file_choir_v1_choir_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19719,7 +19825,7 @@ func (x *ShareableColumns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareableColumns.ProtoReflect.Descriptor instead.
 func (*ShareableColumns) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{247}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ShareableColumns) GetJob() string {
@@ -19748,7 +19854,7 @@ type ValueProposal struct {
 
 func (x *ValueProposal) Reset() {
 	*x = ValueProposal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19760,7 +19866,7 @@ func (x *ValueProposal) String() string {
 func (*ValueProposal) ProtoMessage() {}
 
 func (x *ValueProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[248]
+	mi := &file_choir_v1_choir_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19773,7 +19879,7 @@ func (x *ValueProposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueProposal.ProtoReflect.Descriptor instead.
 func (*ValueProposal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{248}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *ValueProposal) GetJob() string {
@@ -19809,7 +19915,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19821,7 +19927,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[249]
+	mi := &file_choir_v1_choir_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19834,7 +19940,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{249}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -19876,7 +19982,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19888,7 +19994,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[250]
+	mi := &file_choir_v1_choir_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19901,7 +20007,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{250}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -19991,7 +20097,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20003,7 +20109,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[251]
+	mi := &file_choir_v1_choir_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20016,7 +20122,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{251}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -20141,7 +20247,7 @@ type LiveCard struct {
 
 func (x *LiveCard) Reset() {
 	*x = LiveCard{}
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20153,7 +20259,7 @@ func (x *LiveCard) String() string {
 func (*LiveCard) ProtoMessage() {}
 
 func (x *LiveCard) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[252]
+	mi := &file_choir_v1_choir_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20166,7 +20272,7 @@ func (x *LiveCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveCard.ProtoReflect.Descriptor instead.
 func (*LiveCard) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{252}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *LiveCard) GetDay() uint32 {
@@ -20220,7 +20326,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20232,7 +20338,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[253]
+	mi := &file_choir_v1_choir_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20245,7 +20351,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{253}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -20291,7 +20397,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20303,7 +20409,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[254]
+	mi := &file_choir_v1_choir_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20316,7 +20422,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{254}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
 }
 
 type Overview struct {
@@ -20339,7 +20445,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20351,7 +20457,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[255]
+	mi := &file_choir_v1_choir_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20364,7 +20470,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{255}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *Overview) GetCluster() string {
@@ -20454,7 +20560,7 @@ type RegroupPlan struct {
 
 func (x *RegroupPlan) Reset() {
 	*x = RegroupPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20466,7 +20572,7 @@ func (x *RegroupPlan) String() string {
 func (*RegroupPlan) ProtoMessage() {}
 
 func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[256]
+	mi := &file_choir_v1_choir_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20479,7 +20585,7 @@ func (x *RegroupPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupPlan.ProtoReflect.Descriptor instead.
 func (*RegroupPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{256}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *RegroupPlan) GetJobs() []*RegroupJob {
@@ -20504,7 +20610,7 @@ type RegroupJob struct {
 
 func (x *RegroupJob) Reset() {
 	*x = RegroupJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20516,7 +20622,7 @@ func (x *RegroupJob) String() string {
 func (*RegroupJob) ProtoMessage() {}
 
 func (x *RegroupJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[257]
+	mi := &file_choir_v1_choir_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20529,7 +20635,7 @@ func (x *RegroupJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegroupJob.ProtoReflect.Descriptor instead.
 func (*RegroupJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{257}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *RegroupJob) GetName() string {
@@ -20612,7 +20718,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20624,7 +20730,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[258]
+	mi := &file_choir_v1_choir_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20637,7 +20743,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{258}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -20806,7 +20912,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20818,7 +20924,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[259]
+	mi := &file_choir_v1_choir_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20831,7 +20937,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{259}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -20873,7 +20979,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20885,7 +20991,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[260]
+	mi := &file_choir_v1_choir_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20898,7 +21004,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{260}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -20940,7 +21046,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20952,7 +21058,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[261]
+	mi := &file_choir_v1_choir_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20965,7 +21071,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{261}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *Concern) GetKind() string {
@@ -21853,7 +21959,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf5\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa6\x03\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -21866,18 +21972,20 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06narrow\x18R \x01(\bR\x06narrow\x12/\n" +
 	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x12&\n" +
 	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12\x18\n" +
-	"\adry_run\x18\xd2\x01 \x01(\bR\x06dryRun\"m\n" +
+	"\adry_run\x18\xd2\x01 \x01(\bR\x06dryRun\x12/\n" +
+	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\"m\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
-	"\bwarnings\x18Q \x03(\tR\bwarnings\"\xb9\x01\n" +
+	"\bwarnings\x18Q \x03(\tR\bwarnings\"\xed\x01\n" +
 	"\tJobUpdate\x12-\n" +
 	"\achanges\x18\x01 \x03(\v2\x13.choir.v1.JobChangeR\achanges\x12\x12\n" +
 	"\x04anew\x18\x02 \x01(\bR\x04anew\x12\x1a\n" +
 	"\breplaces\x18\x03 \x01(\bR\breplaces\x12\x14\n" +
 	"\x05waits\x18\x04 \x01(\tR\x05waits\x12\x1b\n" +
 	"\tbegins_ms\x18\x05 \x01(\x03R\bbeginsMs\x12\x1a\n" +
-	"\brepeated\x18\x06 \x01(\bR\brepeated\"/\n" +
+	"\brepeated\x18\x06 \x01(\bR\brepeated\x122\n" +
+	"\timmediate\x18\xc0\x02 \x03(\v2\x13.choir.v1.JobChangeR\timmediate\"/\n" +
 	"\tJobChange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x10\n" +
 	"\x03how\x18\x02 \x01(\tR\x03how\"~\n" +
@@ -22274,7 +22382,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"(\n" +
 	"\rExpireDevices\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\x97\x03\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xc8\x03\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
@@ -22287,7 +22395,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\breshapes\x18R \x01(\bR\breshapes\x12\x14\n" +
 	"\x05terms\x18S \x01(\fR\x05terms\x12/\n" +
 	"\bbacktest\x18\xbe\x01 \x01(\v2\x12.choir.v1.BacktestR\bbacktest\x12&\n" +
-	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\"\xac\x01\n" +
+	"\x0etable_settings\x18\xc8\x01 \x01(\fR\rtableSettings\x12/\n" +
+	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\"^\n" +
+	"\n" +
+	"JobRoutine\x12\x0e\n" +
+	"\x02at\x18\x01 \x01(\tR\x02at\x12#\n" +
+	"\rkeep_releases\x18\x02 \x01(\rR\fkeepReleases\x12\x1b\n" +
+	"\tstarts_ms\x18\x03 \x03(\x03R\bstartsMs\"\xac\x01\n" +
 	"\x05Reads\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12!\n" +
@@ -22477,7 +22591,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"SignRoster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06signer\x18\x02 \x01(\tR\x06signer\x12\x1c\n" +
-	"\tsignature\x18\x03 \x01(\fR\tsignature\"\xd4\x02\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x85\x03\n" +
 	"\n" +
 	"ControlJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -22490,7 +22604,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04term\x18\x15 \x01(\x04R\x04term\x12.\n" +
 	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +
 	"\x04plan\x18P \x01(\v2\x11.choir.v1.RunPlanR\x04plan\x128\n" +
-	"\textension\x18\xd2\x01 \x01(\v2\x19.choir.v1.SchemaExtensionR\textension\"\xb4\x01\n" +
+	"\textension\x18\xd2\x01 \x01(\v2\x19.choir.v1.SchemaExtensionR\textension\x12/\n" +
+	"\aroutine\x18\xc0\x02 \x01(\v2\x14.choir.v1.JobRoutineR\aroutine\"\xb4\x01\n" +
 	"\x0fSchemaExtension\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\fR\brevision\x12\x16\n" +
 	"\x06schema\x18\x02 \x01(\fR\x06schema\x12\x1f\n" +
@@ -22536,11 +22651,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tsignature\x18\x04 \x01(\fR\tsignature\"6\n" +
 	"\tDeleteJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x17\n" +
-	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"X\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"s\n" +
 	"\rDeleteRelease\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x17\n" +
-	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\"q\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12\x19\n" +
+	"\asurplus\x18\xc0\x02 \x01(\bR\asurplus\"q\n" +
 	"\bRollBack\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12%\n" +
@@ -22938,7 +23054,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 268)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 269)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -23120,97 +23236,98 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*RenewDevice)(nil),               // 177: choir.v1.RenewDevice
 	(*ExpireDevices)(nil),             // 178: choir.v1.ExpireDevices
 	(*SubmitJob)(nil),                 // 179: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 180: choir.v1.Reads
-	(*Prices)(nil),                    // 181: choir.v1.Prices
-	(*OpenRound)(nil),                 // 182: choir.v1.OpenRound
-	(*AdmitDevices)(nil),              // 183: choir.v1.AdmitDevices
-	(*FixGroups)(nil),                 // 184: choir.v1.FixGroups
-	(*Share)(nil),                     // 185: choir.v1.Share
-	(*GroupTerms)(nil),                // 186: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 187: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 188: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 189: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 190: choir.v1.Accepted
-	(*CutRound)(nil),                  // 191: choir.v1.CutRound
-	(*Charge)(nil),                    // 192: choir.v1.Charge
-	(*CloseRound)(nil),                // 193: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 194: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 195: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 196: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 197: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 198: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 199: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 200: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 201: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 202: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 203: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 204: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 205: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 206: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 207: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 208: choir.v1.ControlJob
-	(*SchemaExtension)(nil),           // 209: choir.v1.SchemaExtension
-	(*AddedValues)(nil),               // 210: choir.v1.AddedValues
-	(*EndJob)(nil),                    // 211: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 212: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 213: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 214: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 215: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 216: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 217: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 218: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 219: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 220: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 221: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 222: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 223: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 224: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 225: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 226: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 227: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 228: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 229: choir.v1.ListOrdersReply
-	(*MovedNode)(nil),                 // 230: choir.v1.MovedNode
-	(*OrderStatus)(nil),               // 231: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 232: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 233: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 234: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 235: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 236: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 237: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 238: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 239: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 240: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 241: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 242: choir.v1.RunPlan
-	(*Review)(nil),                    // 243: choir.v1.Review
-	(*ModelReview)(nil),               // 244: choir.v1.ModelReview
-	(*Moments)(nil),                   // 245: choir.v1.Moments
-	(*ColumnReview)(nil),              // 246: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 247: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 248: choir.v1.OddNode
-	(*Condition)(nil),                 // 249: choir.v1.Condition
-	(*ShareableColumns)(nil),          // 250: choir.v1.ShareableColumns
-	(*ValueProposal)(nil),             // 251: choir.v1.ValueProposal
-	(*NodeCondition)(nil),             // 252: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 253: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 254: choir.v1.ModelCondition
-	(*LiveCard)(nil),                  // 255: choir.v1.LiveCard
-	(*DriftedColumn)(nil),             // 256: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 257: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 258: choir.v1.Overview
-	(*RegroupPlan)(nil),               // 259: choir.v1.RegroupPlan
-	(*RegroupJob)(nil),                // 260: choir.v1.RegroupJob
-	(*ModelOverview)(nil),             // 261: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 262: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 263: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 264: choir.v1.Concern
-	nil,                               // 265: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 266: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 267: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 268: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 269: choir.v1.CreateToken.LabelsEntry
-	nil,                               // 270: choir.v1.OrderStatus.SkippedEntry
+	(*JobRoutine)(nil),                // 180: choir.v1.JobRoutine
+	(*Reads)(nil),                     // 181: choir.v1.Reads
+	(*Prices)(nil),                    // 182: choir.v1.Prices
+	(*OpenRound)(nil),                 // 183: choir.v1.OpenRound
+	(*AdmitDevices)(nil),              // 184: choir.v1.AdmitDevices
+	(*FixGroups)(nil),                 // 185: choir.v1.FixGroups
+	(*Share)(nil),                     // 186: choir.v1.Share
+	(*GroupTerms)(nil),                // 187: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 188: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 189: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 190: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 191: choir.v1.Accepted
+	(*CutRound)(nil),                  // 192: choir.v1.CutRound
+	(*Charge)(nil),                    // 193: choir.v1.Charge
+	(*CloseRound)(nil),                // 194: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 195: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 196: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 197: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 198: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 199: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 200: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 201: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 202: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 203: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 204: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 205: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 206: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 207: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 208: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 209: choir.v1.ControlJob
+	(*SchemaExtension)(nil),           // 210: choir.v1.SchemaExtension
+	(*AddedValues)(nil),               // 211: choir.v1.AddedValues
+	(*EndJob)(nil),                    // 212: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 213: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 214: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 215: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 216: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 217: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 218: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 219: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 220: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 221: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 222: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 223: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 224: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 225: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 226: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 227: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 228: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 229: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 230: choir.v1.ListOrdersReply
+	(*MovedNode)(nil),                 // 231: choir.v1.MovedNode
+	(*OrderStatus)(nil),               // 232: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 233: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 234: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 235: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 236: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 237: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 238: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 239: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 240: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 241: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 242: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 243: choir.v1.RunPlan
+	(*Review)(nil),                    // 244: choir.v1.Review
+	(*ModelReview)(nil),               // 245: choir.v1.ModelReview
+	(*Moments)(nil),                   // 246: choir.v1.Moments
+	(*ColumnReview)(nil),              // 247: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 248: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 249: choir.v1.OddNode
+	(*Condition)(nil),                 // 250: choir.v1.Condition
+	(*ShareableColumns)(nil),          // 251: choir.v1.ShareableColumns
+	(*ValueProposal)(nil),             // 252: choir.v1.ValueProposal
+	(*NodeCondition)(nil),             // 253: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 254: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 255: choir.v1.ModelCondition
+	(*LiveCard)(nil),                  // 256: choir.v1.LiveCard
+	(*DriftedColumn)(nil),             // 257: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 258: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 259: choir.v1.Overview
+	(*RegroupPlan)(nil),               // 260: choir.v1.RegroupPlan
+	(*RegroupJob)(nil),                // 261: choir.v1.RegroupJob
+	(*ModelOverview)(nil),             // 262: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 263: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 264: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 265: choir.v1.Concern
+	nil,                               // 266: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 267: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 268: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 269: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 270: choir.v1.CreateToken.LabelsEntry
+	nil,                               // 271: choir.v1.OrderStatus.SkippedEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	58,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -23223,7 +23340,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	173, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	35,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	265, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	266, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	35,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	43,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	35,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -23231,11 +23348,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	37,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	38,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	40,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	249, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	250, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	35,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	39,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	247, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	248, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	41,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
 	41,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
 	41,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
@@ -23247,8 +23364,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	52,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	50,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	52,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	233, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	250, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
+	234, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	251, // 35: choir.v1.PollReply.shareable:type_name -> choir.v1.ShareableColumns
 	46,  // 36: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
 	49,  // 37: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	35,  // 38: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
@@ -23258,8 +23375,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	34,  // 42: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	33,  // 43: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	35,  // 44: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	241, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	241, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	242, // 45: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	242, // 46: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	35,  // 47: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 48: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 49: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -23281,8 +23398,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	33,  // 65: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	73,  // 66: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	100, // 67: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	241, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	241, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	242, // 68: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	242, // 69: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	79,  // 70: choir.v1.Release.standing:type_name -> choir.v1.Standing
 	74,  // 71: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	74,  // 72: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
@@ -23303,11 +23420,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	2,   // 87: choir.v1.StepTime.step:type_name -> choir.v1.Step
 	84,  // 88: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
 	85,  // 89: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	266, // 90: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	267, // 90: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	92,  // 91: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	267, // 92: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	268, // 92: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	97,  // 93: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	268, // 94: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	269, // 94: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	101, // 95: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	38,  // 96: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	99,  // 97: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -23317,10 +23434,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	41,  // 101: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
 	108, // 102: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	115, // 103: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	213, // 104: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	214, // 104: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	116, // 105: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	213, // 106: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	213, // 107: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	214, // 106: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	214, // 107: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	141, // 108: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	136, // 109: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	69,  // 110: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -23328,308 +23445,312 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	58,  // 112: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
 	58,  // 113: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
 	80,  // 114: choir.v1.SubmitJobRequest.backtest:type_name -> choir.v1.Backtest
-	138, // 115: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	139, // 116: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	144, // 117: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	162, // 118: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	75,  // 119: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	143, // 120: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	242, // 121: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	243, // 122: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	248, // 123: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	58,  // 124: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	58,  // 125: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
-	138, // 126: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	44,  // 127: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	87,  // 128: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	87,  // 129: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	79,  // 130: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
-	41,  // 131: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
-	142, // 132: choir.v1.JobStatus.runs:type_name -> choir.v1.RunStatus
-	87,  // 133: choir.v1.RunStatus.usage:type_name -> choir.v1.Usage
-	41,  // 134: choir.v1.RunStatus.cause:type_name -> choir.v1.Reason
-	79,  // 135: choir.v1.RunStatus.standing:type_name -> choir.v1.Standing
-	76,  // 136: choir.v1.RunStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	37,  // 137: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 138: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	76,  // 139: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	145, // 140: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	86,  // 141: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 142: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	146, // 143: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	185, // 144: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	149, // 145: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	97,  // 146: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
-	35,  // 147: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	52,  // 148: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	35,  // 149: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 150: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	162, // 151: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	162, // 152: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	161, // 153: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	160, // 154: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	158, // 155: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	252, // 156: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	44,  // 157: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	83,  // 158: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	41,  // 159: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
-	40,  // 160: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	37,  // 161: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	38,  // 162: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	41,  // 163: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
-	41,  // 164: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
-	33,  // 165: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	172, // 166: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	174, // 167: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	175, // 168: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	176, // 169: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	179, // 170: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	182, // 171: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	189, // 172: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	191, // 173: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	192, // 174: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	193, // 175: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	195, // 176: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	196, // 177: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	197, // 178: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	211, // 179: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	198, // 180: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	199, // 181: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	203, // 182: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	204, // 183: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	205, // 184: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	206, // 185: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	208, // 186: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	212, // 187: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	214, // 188: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	216, // 189: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	223, // 190: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	217, // 191: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	218, // 192: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	171, // 193: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	219, // 194: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	220, // 195: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	221, // 196: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	222, // 197: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	22,  // 198: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	207, // 199: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	184, // 200: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	188, // 201: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	224, // 202: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	225, // 203: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	200, // 204: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	17,  // 205: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
-	177, // 206: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
-	178, // 207: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
-	215, // 208: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	183, // 209: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
-	168, // 210: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	170, // 211: choir.v1.Command.act:type_name -> choir.v1.Act
-	168, // 212: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	82,  // 213: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	169, // 214: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	173, // 215: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	34,  // 216: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	269, // 217: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	58,  // 218: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	181, // 219: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	240, // 220: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	180, // 221: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	80,  // 222: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
-	35,  // 223: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 224: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	184, // 225: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	35,  // 226: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
-	35,  // 227: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	186, // 228: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	185, // 229: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	35,  // 230: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	35,  // 231: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	190, // 232: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	35,  // 233: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	35,  // 234: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	35,  // 235: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	76,  // 236: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	194, // 237: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	187, // 238: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	243, // 239: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	35,  // 240: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	41,  // 241: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
-	35,  // 242: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	75,  // 243: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	76,  // 244: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	35,  // 245: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	240, // 246: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	242, // 247: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	209, // 248: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
-	210, // 249: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
-	41,  // 250: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
-	213, // 251: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	213, // 252: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	231, // 253: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	230, // 254: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
-	232, // 255: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	270, // 256: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
-	26,  // 257: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	236, // 258: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	233, // 259: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	241, // 260: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	241, // 261: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	244, // 262: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	246, // 263: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	245, // 264: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	245, // 265: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	247, // 266: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	253, // 267: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	254, // 268: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	251, // 269: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	256, // 270: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	255, // 271: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	261, // 272: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	264, // 273: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	259, // 274: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	260, // 275: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	81,  // 276: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	81,  // 277: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	262, // 278: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	263, // 279: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	79,  // 280: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	81,  // 281: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	78,  // 282: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	81,  // 283: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 284: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 285: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 286: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 287: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 288: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	61,  // 289: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	64,  // 290: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	68,  // 291: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	71,  // 292: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	54,  // 293: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	88,  // 294: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	90,  // 295: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	93,  // 296: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	95,  // 297: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	102, // 298: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	104, // 299: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	106, // 300: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	109, // 301: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	113, // 302: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	117, // 303: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	119, // 304: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	121, // 305: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	111, // 306: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	123, // 307: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	125, // 308: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	134, // 309: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	136, // 310: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	140, // 311: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	140, // 312: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	71,  // 313: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	68,  // 314: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	147, // 315: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	150, // 316: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	127, // 317: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	129, // 318: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	237, // 319: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	133, // 320: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	132, // 321: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	131, // 322: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	69,  // 323: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	151, // 324: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	153, // 325: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	226, // 326: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	228, // 327: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	234, // 328: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 329: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 330: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 331: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 332: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	201, // 333: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 334: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	238, // 335: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 336: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 337: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 338: choir.v1.Successions.ListReplacements:input_type -> choir.v1.ReplacementsRequest
-	47,  // 339: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	155, // 340: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	69,  // 341: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	68,  // 342: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	157, // 343: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	163, // 344: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	165, // 345: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	56,  // 346: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	257, // 347: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 348: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 349: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 350: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 351: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 352: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	63,  // 353: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	65,  // 354: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	69,  // 355: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	72,  // 356: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	55,  // 357: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	89,  // 358: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	91,  // 359: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	94,  // 360: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	96,  // 361: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	103, // 362: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	105, // 363: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	107, // 364: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	110, // 365: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	114, // 366: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	118, // 367: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	120, // 368: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	122, // 369: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	112, // 370: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	124, // 371: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	126, // 372: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	135, // 373: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	137, // 374: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	141, // 375: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	141, // 376: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	72,  // 377: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	69,  // 378: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	148, // 379: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	69,  // 380: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	128, // 381: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	130, // 382: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	69,  // 383: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	72,  // 384: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	72,  // 385: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	137, // 386: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 387: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	152, // 388: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	154, // 389: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	227, // 390: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	229, // 391: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	235, // 392: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 393: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 394: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 395: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 396: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	202, // 397: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 398: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	239, // 399: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 400: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 401: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 402: choir.v1.Successions.ListReplacements:output_type -> choir.v1.ReplacementsReply
-	48,  // 403: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	156, // 404: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	70,  // 405: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	69,  // 406: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	159, // 407: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	164, // 408: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	166, // 409: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	57,  // 410: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	258, // 411: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	348, // [348:412] is the sub-list for method output_type
-	284, // [284:348] is the sub-list for method input_type
-	284, // [284:284] is the sub-list for extension type_name
-	284, // [284:284] is the sub-list for extension extendee
-	0,   // [0:284] is the sub-list for field type_name
+	180, // 115: choir.v1.SubmitJobRequest.routine:type_name -> choir.v1.JobRoutine
+	138, // 116: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	139, // 117: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	139, // 118: choir.v1.JobUpdate.immediate:type_name -> choir.v1.JobChange
+	144, // 119: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	162, // 120: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	75,  // 121: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	143, // 122: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	243, // 123: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	244, // 124: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	249, // 125: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	58,  // 126: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	58,  // 127: choir.v1.JobStatus.pending_spec:type_name -> choir.v1.JobSpec
+	138, // 128: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	44,  // 129: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	87,  // 130: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	87,  // 131: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	79,  // 132: choir.v1.JobStatus.standing:type_name -> choir.v1.Standing
+	41,  // 133: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	142, // 134: choir.v1.JobStatus.runs:type_name -> choir.v1.RunStatus
+	87,  // 135: choir.v1.RunStatus.usage:type_name -> choir.v1.Usage
+	41,  // 136: choir.v1.RunStatus.cause:type_name -> choir.v1.Reason
+	79,  // 137: choir.v1.RunStatus.standing:type_name -> choir.v1.Standing
+	76,  // 138: choir.v1.RunStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	37,  // 139: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 140: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	76,  // 141: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	145, // 142: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	86,  // 143: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 144: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	146, // 145: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	186, // 146: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	149, // 147: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	97,  // 148: choir.v1.Policy.highest_device:type_name -> choir.v1.NodeStatus
+	35,  // 149: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	52,  // 150: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	35,  // 151: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 152: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	162, // 153: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	162, // 154: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	161, // 155: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	160, // 156: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	158, // 157: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	253, // 158: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	44,  // 159: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	83,  // 160: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	41,  // 161: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	40,  // 162: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	37,  // 163: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	38,  // 164: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	41,  // 165: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	41,  // 166: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	33,  // 167: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	172, // 168: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	174, // 169: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	175, // 170: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	176, // 171: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	179, // 172: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	183, // 173: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	190, // 174: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	192, // 175: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	193, // 176: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	194, // 177: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	196, // 178: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	197, // 179: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	198, // 180: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	212, // 181: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	199, // 182: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	200, // 183: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	204, // 184: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	205, // 185: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	206, // 186: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	207, // 187: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	209, // 188: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	213, // 189: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	215, // 190: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	217, // 191: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	224, // 192: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	218, // 193: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	219, // 194: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	171, // 195: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	220, // 196: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	221, // 197: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	222, // 198: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	223, // 199: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	22,  // 200: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	208, // 201: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	185, // 202: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	189, // 203: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	225, // 204: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	226, // 205: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	201, // 206: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	17,  // 207: choir.v1.Command.finish_move:type_name -> choir.v1.FinishMove
+	177, // 208: choir.v1.Command.renew_device:type_name -> choir.v1.RenewDevice
+	178, // 209: choir.v1.Command.expire_devices:type_name -> choir.v1.ExpireDevices
+	216, // 210: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	184, // 211: choir.v1.Command.admit_devices:type_name -> choir.v1.AdmitDevices
+	168, // 212: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	170, // 213: choir.v1.Command.act:type_name -> choir.v1.Act
+	168, // 214: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	82,  // 215: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	169, // 216: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	173, // 217: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	34,  // 218: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	270, // 219: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	58,  // 220: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	182, // 221: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	241, // 222: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	181, // 223: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	80,  // 224: choir.v1.SubmitJob.backtest:type_name -> choir.v1.Backtest
+	180, // 225: choir.v1.SubmitJob.routine:type_name -> choir.v1.JobRoutine
+	35,  // 226: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 227: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	185, // 228: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	35,  // 229: choir.v1.AdmitDevices.key:type_name -> choir.v1.RoundKey
+	35,  // 230: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	187, // 231: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	186, // 232: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	35,  // 233: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	35,  // 234: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	191, // 235: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	35,  // 236: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	35,  // 237: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	35,  // 238: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	76,  // 239: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	195, // 240: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	188, // 241: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	244, // 242: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	35,  // 243: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	41,  // 244: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	35,  // 245: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	75,  // 246: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	76,  // 247: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	35,  // 248: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	241, // 249: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	243, // 250: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	210, // 251: choir.v1.ControlJob.extension:type_name -> choir.v1.SchemaExtension
+	180, // 252: choir.v1.ControlJob.routine:type_name -> choir.v1.JobRoutine
+	211, // 253: choir.v1.SchemaExtension.added:type_name -> choir.v1.AddedValues
+	41,  // 254: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	214, // 255: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	214, // 256: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	232, // 257: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	231, // 258: choir.v1.ListOrdersReply.moves:type_name -> choir.v1.MovedNode
+	233, // 259: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	271, // 260: choir.v1.OrderStatus.skipped:type_name -> choir.v1.OrderStatus.SkippedEntry
+	26,  // 261: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	237, // 262: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	234, // 263: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	242, // 264: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	242, // 265: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	245, // 266: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	247, // 267: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	246, // 268: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	246, // 269: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	248, // 270: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	254, // 271: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	255, // 272: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	252, // 273: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	257, // 274: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	256, // 275: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	262, // 276: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	265, // 277: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	260, // 278: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	261, // 279: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	81,  // 280: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	81,  // 281: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	263, // 282: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	264, // 283: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	79,  // 284: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	81,  // 285: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	78,  // 286: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	81,  // 287: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 288: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 289: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 290: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 291: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 292: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	61,  // 293: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	64,  // 294: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	68,  // 295: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	71,  // 296: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	54,  // 297: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	88,  // 298: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	90,  // 299: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	93,  // 300: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	95,  // 301: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	102, // 302: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	104, // 303: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	106, // 304: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	109, // 305: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	113, // 306: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	117, // 307: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	119, // 308: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	121, // 309: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	111, // 310: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	123, // 311: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	125, // 312: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	134, // 313: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	136, // 314: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	140, // 315: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	140, // 316: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	71,  // 317: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	68,  // 318: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	147, // 319: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	150, // 320: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	127, // 321: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	129, // 322: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	238, // 323: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	133, // 324: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	132, // 325: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	131, // 326: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	69,  // 327: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	151, // 328: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	153, // 329: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	227, // 330: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	229, // 331: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	235, // 332: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 333: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 334: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 335: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 336: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	202, // 337: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 338: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	239, // 339: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 340: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 341: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 342: choir.v1.Successions.ListReplacements:input_type -> choir.v1.ReplacementsRequest
+	47,  // 343: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	155, // 344: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	69,  // 345: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	68,  // 346: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	157, // 347: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	163, // 348: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	165, // 349: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	56,  // 350: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	258, // 351: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 352: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 353: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 354: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 355: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 356: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	63,  // 357: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	65,  // 358: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	69,  // 359: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	72,  // 360: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	55,  // 361: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	89,  // 362: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	91,  // 363: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	94,  // 364: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	96,  // 365: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	103, // 366: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	105, // 367: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	107, // 368: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	110, // 369: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	114, // 370: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	118, // 371: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	120, // 372: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	122, // 373: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	112, // 374: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	124, // 375: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	126, // 376: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	135, // 377: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	137, // 378: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	141, // 379: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	141, // 380: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	72,  // 381: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	69,  // 382: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	148, // 383: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	69,  // 384: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	128, // 385: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	130, // 386: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	69,  // 387: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	72,  // 388: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	72,  // 389: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	137, // 390: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 391: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	152, // 392: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	154, // 393: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	228, // 394: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	230, // 395: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	236, // 396: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 397: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 398: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 399: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 400: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	203, // 401: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 402: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	240, // 403: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 404: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 405: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 406: choir.v1.Successions.ListReplacements:output_type -> choir.v1.ReplacementsReply
+	48,  // 407: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	156, // 408: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	70,  // 409: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	69,  // 410: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	159, // 411: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	164, // 412: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	166, // 413: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	57,  // 414: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	259, // 415: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	352, // [352:416] is the sub-list for method output_type
+	288, // [288:352] is the sub-list for method input_type
+	288, // [288:288] is the sub-list for extension type_name
+	288, // [288:288] is the sub-list for extension extendee
+	0,   // [0:288] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -23711,7 +23832,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   268,
+			NumMessages:   269,
 			NumExtensions: 0,
 			NumServices:   21,
 		},

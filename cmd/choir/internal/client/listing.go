@@ -21,8 +21,8 @@ type Listing[E, T any] struct {
 	EmptyText string // printed in place of an empty table
 	Get       func(*Federation, context.Context) ([]E, error)
 	Row       func(E) T
-	Head      []string // column headers
-	Cells     func(T) []any
+	Head      []string      // column headers
+	Cells     func(T) []any // nil leaves the row out of the table
 	// Omitted optionally returns a line that summarises the entries that Get omits, or "".
 	Omitted func(context.Context, *Federation) string
 }
@@ -41,7 +41,9 @@ func (l Listing[E, T]) Print(ctx context.Context, t *cli.Terminal, c ListFlags) 
 	for _, e := range entries {
 		r := l.Row(e)
 		rows = append(rows, r)
-		table.Add(l.Cells(r)...)
+		if cells := l.Cells(r); cells != nil {
+			table.Add(cells...)
+		}
 	}
 	if c.JSON() {
 		return rows, cli.PrintJSON(t.Out, map[string]any{l.Key: rows})

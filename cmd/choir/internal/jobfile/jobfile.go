@@ -13,6 +13,8 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
+	"time"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoderloader"
@@ -24,6 +26,7 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/tablespec"
+	"choir.example/internal/job/timetable"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
@@ -153,6 +156,10 @@ func ReadContext(
 	if j.Model == "" {
 		j.Model = j.Name
 	}
+	j.At = strings.Join(strings.Fields(j.At), " ")
+	if j.At != "" && lines["every"] == 0 {
+		j.Every = 24 * time.Hour
+	}
 	from := source{path: path, lines: lines, codecMayBeDefault: key == "",
 		coarseMayBeDefault: key == ""}
 	s, err := newSubmission(ctx, &j, from, stderr)
@@ -198,7 +205,9 @@ func newSubmission(
 	if s.Spec, err = s.resolve(); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.checkWindow(), s.checkGroups()); err != nil {
+	s.Routine = &choirv1.JobRoutine{At: j.At, KeepReleases: j.KeepReleases}
+	err = cmp.Or(s.checkWindow(), s.checkGroups(), timetable.Check(j.At, s.Spec.EveryMs))
+	if err != nil {
 		return nil, yamlfile.Locate(path, err)
 	}
 	if s.Backtest, err = j.Backtest.Message(); err != nil {

@@ -90,6 +90,9 @@ type Federation interface {
 // the release's architecture and inputs. If some nodes or coordinators run an older version, the
 // job falls back to earlier defaults, and Negotiate prints a note to stderr.
 func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Writer) error {
+	if err := s.negotiateRoutine(ctx, to, stderr); err != nil {
+		return err
+	}
 	if err := s.negotiateBacktest(ctx, to); err != nil {
 		return err
 	}

@@ -45,6 +45,9 @@ func (s *Submission) NegotiateUpdate(
 	if err := s.keepTails(ctx, to, present, stderr); err != nil {
 		return err
 	}
+	if err := s.negotiateRoutine(ctx, to, stderr); err != nil {
+		return err
+	}
 	if err := s.negotiateBacktest(ctx, to); err != nil {
 		return err
 	}

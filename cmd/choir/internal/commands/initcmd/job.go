@@ -5,6 +5,7 @@ import (
 
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job"
 	"choir.example/internal/present/names"
 )
 
@@ -34,7 +35,7 @@ purpose: %q
 parties: %d
 # Interval between runs. Each run retrains the model with the rows that nodes have imported since.
 every: 24h
-`, names.Display(j.schema.Name), shopsfile.Schema, j.purpose, j.parties)
+%s`, names.Display(j.schema.Name), shopsfile.Schema, j.purpose, j.parties, job.RoutineLines)
 	if j.masked() {
 		text = append(text, "# Secure aggregation. Invited nodes refuse jobs without it.\n"+
 			"privacy: {updates: masked}\n"...)

@@ -40,7 +40,8 @@ func (updateCommand) Help() string {
 	return `Reads the file in the same way as choir job submit, and prints the changes. A run in progress
 finishes with its old settings. A second update replaces a pending one. To withdraw a pending
 update, pass the job's current file. Once an officer has approved an update that narrows the job
-terms, it cannot be withdrawn, and no round starts without it.
+terms, it cannot be withdrawn, and no round starts without it. The keys at and keep_releases apply
+at once, and need no approval.
 
 If the schema or architecture changes, the next run trains from scratch. Its model must still beat
 the served model, if the two are comparable. The name, model, table and label cannot change, and
@@ -100,9 +101,18 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			*updateView
 			DryRun   bool                `json:"dry_run,omitempty"`
 			Excluded []jobfile.Exclusion `json:"excluded"`
-		}{c.Name, !reply.Update.Repeated && !c.DryRun, v, c.DryRun, file.Excluded})
+		}{c.Name, (!reply.Update.Repeated || v.Immediate != nil) && !c.DryRun, v, c.DryRun,
+			file.Excluded})
+	}
+	verb := "updated"
+	if c.DryRun {
+		verb = "dry run: would update"
+	}
+	for _, change := range v.Immediate {
+		fmt.Fprintf(t.Out, "%s job %s: %s: %s\n", verb, c.Name, change.Key, format.OneLine(change.How))
 	}
 	switch {
+	case !v.Pending && reply.Update.Repeated && v.Immediate != nil:
 	case !v.Pending && reply.Update.Repeated:
 		fmt.Fprintf(t.Out, "job %s already has these settings; nothing was changed\n", c.Name)
 	case !v.Pending && present.Update == nil && c.DryRun:
@@ -207,6 +217,8 @@ type updateView struct {
 	Replaces bool      `json:"replaces_release"`
 	Waits    string    `json:"waits,omitempty"`
 	Begins   time.Time `json:"begins,omitzero"`
+	// Immediate lists the changes that do not wait for the next run.
+	Immediate []changeView `json:"immediate,omitempty"`
 }
 
 type changeView struct {
@@ -220,6 +232,9 @@ func newUpdateView(u *choirv1.JobUpdate) *updateView {
 		Replaces:    u.GetReplaces(), Waits: u.GetWaits()}
 	for _, c := range u.GetChanges() {
 		v.Changes = append(v.Changes, changeView{c.Key, c.How})
+	}
+	for _, c := range u.GetImmediate() {
+		v.Immediate = append(v.Immediate, changeView{c.Key, c.How})
 	}
 	if ms := u.GetBeginsMs(); ms > 0 {
 		v.Begins = time.UnixMilli(ms).UTC().Truncate(time.Second)

@@ -255,6 +255,9 @@ func (j *folderJob) update(
 				"flags that the change needs",
 				to.Name, j.file)))
 	}
+	for _, c := range reply.Update.GetImmediate() {
+		j.printf("updated job %s: %s: %s", to.Name, c.Key, format.OneLine(c.How))
+	}
 	if len(reply.Update.GetChanges()) > 0 {
 		j.printf("updated job %s; these changes apply from its next run:", to.Name)
 	}
