@@ -125,7 +125,7 @@ var examples = []example{
 		"01 5c 0163 016e 016f 0101 0102 0103 0104 0105 0106"},
 	{&DevicesExpired{[]string{"d"}}, "01 51 01 0164"},
 	{&SumAdded{"j", 1, 2, 3, true}, "01 55 016a 01 02 03 01"},
-	{&ReleaseDeleted{"m", 3}, "01 21 016d 03"},
+	{&ReleaseDeleted{"m", 3, false}, "01 21 016d 03"},
 	{&Acted{"n", "r", dig(0xaa), dig(0xbb), 1}, "01 2a 016e 0172 <aa> <bb> 02"},
 	{&Holder{"n", "r", []byte{7}}, "01 2b 016e 0172 0107"},
 	{&Weights{[]FileWeights{{dig(0xaa), dig(0xbb)}}}, "01 3c 01 <aa> <bb>"},

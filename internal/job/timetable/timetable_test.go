@@ -40,7 +40,8 @@ func TestOneStartOnEachDay(t *testing.T) {
 		table, _ := New("04:15 "+name, day)
 		for range horizonDays {
 			next := day.AddDate(0, 0, 1)
-			if want := next.UnixMilli(); table.First(day.UnixMilli()+1) != want || table.First(want) != want {
+			want := next.UnixMilli()
+			if table.First(day.UnixMilli()+1) != want || table.First(want) != want {
 				t.Fatalf("%s: the start after %v is not %v", name, day, next)
 			}
 			day = next
