@@ -239,7 +239,7 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 		return r
 	}
 	served := l.last(lifeRelease.isPublished)
-	if job.recurs && served.Version > 0 && served.digest() != job.replaces {
+	if job.recurs && served.Version > 0 && !served.Recalled && served.digest() != job.replaces {
 		r.mustBeat = served.digest()
 	}
 	measured, forgot := l.lastCohort(r)
