@@ -75,7 +75,7 @@ func TestConsolePages(t *testing.T) {
 				"/": "<h1>Overview", "/cluster": "3 coordinators, 3 reachable", "/nodes": "hostile",
 				"/nodes/hostile": "&lt;script&gt;", "/jobs": ">job</a>",
 				"/jobs/job/runs/1": "statistics",
-				"/releases": "Nothing has been published yet", "/records": "genesis",
+				"/releases":        "Nothing has been published yet", "/records": "genesis",
 				"/records/0": f.root.Fingerprint(),
 			} {
 				reply, body := f.ask(c, http.MethodGet, path)

@@ -48,11 +48,12 @@ func (c *Coordinator) canReplace(ctx context.Context, s *state.State, node strin
 	all := c.presence.Fleet(ctx, s)
 	isOlder := func(peer string) bool {
 		polled := all[peer].Expires != 0 // restored coordinators do not know the versions yet
-		return peer != node && polled && !protocol.KeyReplacements.In(all[peer].Protocol)
+		return peer != node && !s.Nodes[peer].Revoked && polled &&
+			!protocol.KeyReplacements.In(all[peer].Protocol)
 	}
 	for _, j := range s.Jobs {
 		for _, set := range j.Fixed {
-			if !j.Ended() && slices.Contains(set, node) && slices.ContainsFunc(set, isOlder) {
+			if slices.Contains(set, node) && slices.ContainsFunc(set, isOlder) {
 				return false
 			}
 		}

@@ -20,6 +20,9 @@ import (
 // none. Coordinators that cannot store a routine yet drop keep_releases, but refuse `at`.
 func (c *Coordinator) routineOf(req *choirv1.SubmitJobRequest) (*choirv1.JobRoutine, error) {
 	r := req.Routine
+	if j := c.replica.State().Jobs[req.Spec.Name]; r == nil && j != nil { // from an older client
+		r = &choirv1.JobRoutine{At: j.Routine.At, KeepReleases: j.Routine.KeepReleases}
+	}
 	if r == nil || r.At == "" && !protocol.Routines.In(c.replica.State().Speaks()) {
 		return nil, nil
 	}

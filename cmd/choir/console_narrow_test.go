@@ -65,6 +65,7 @@ func TestPagesOfALargeFleetAreShort(t *testing.T) {
 		width int64
 	}{
 		{"/nodes", 1280}, {"/nodes", 390}, {"/", 1280}, {"/officer", 1280}, {"/records", 1280},
+		{"/jobs/" + f.overview.Models[0].Model, 1280},
 	} {
 		b.do(chromedp.Navigate(site + p.path))
 		b.shape(look{scheme: "light", width: p.width})

@@ -137,3 +137,54 @@ func TestRestoreOfAnOlderSchemaAndItsReport(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoreInheritsTheOrdersOfLaterMachines(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	moveShop(t, quickErasures, func(m *removal, n1 *lifeShop) {
+		m.backUpBetweenErasures(n1)
+		moved := m.move(n1, "z1")
+		m.finishMove("n1")
+		m.completeOrder("dan", "--nodes z1")
+		moved.stop()
+		m.on(m.machine("n2"), true, "officers' erasure orders: 2, 3\n", "data restore ./rows")
+		m.wantOutstanding(3, "n2:inherited")
+	})
+}
+
+func TestRestoreOfPrivateRowsAlertsUntilOrdersAreChecked(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	moveShop(t, ownLimit+"\n"+quickErasures, func(m *removal, n1 *lifeShop) {
+		m.train(2, "", shops(n1), n1)
+		m.backUpBetweenErasures(n1)
+		n1.stop()
+		n2 := m.machine("n2")
+		m.on(n2, true, "cannot be checked yet", "data restore ./rows")
+		m.on(n2, true, "the alert stays", "node erasures --confirm-restore")
+		m.choir("cluster revoke n1 --yes")
+		m.on(n2, true, "", "node succeed --trust-log")
+		m.wantRestoreAlert(n2, "orders: 2;")
+	})
+}
+
+func TestRestoreNamesSettingsThatTheOwnerHadTurnedOff(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	moveShop(t, "", func(m *removal, n1 *lifeShop) {
+		const schema = `{name: s, unit: sale, label: z, grow: true, logPredictions: %v, columns: [
+  {name: id, key: true}, {name: c, kind: category, categories: [a, b], shareable: %[1]v}, %s
+  {name: z, kind: boolean, required: true}]}`
+		m.write("old.yaml", schema, true, "{name: age, kind: numeric, max: 99},")
+		m.write("s.csv", "id,c,age,z\n1,a,3,true\n2,b,4,false\n")
+		m.on(n1, true, "", "data import --schema ./old.yaml ./s.csv")
+		m.on(n1, true, "", "data backup ./rows --table s")
+		m.on(n1, true, "", "data drop s --yes")
+		m.on(n1, true, "", "data schema "+m.write("new.yaml", schema, false, ""))
+		m.on(n1, true, "column c is not shareable", "data restore ./rows")
+		m.wantRestoreAlert(n1, "turns on logPredictions", "also stores the column age")
+		if table, _ := n1.node.Tables().Find("s"); table.Schema().Columns[1].Shareable {
+			m.failf(ruleWorks, "the restored column is shareable")
+		}
+	})
+}

@@ -26,7 +26,9 @@ var lifeOperations = []lifeOperation{
 	{"train a canary", 2, func(l *life) bool { return l.submit("canary: 50%") }},
 	{"train on", 1, func(l *life) bool { return l.submit("start: m") }},
 	{"recur", 3, func(l *life) bool { return l.submit("every: 3m" + pick(l, "", "", "\ncanary: 50%")) }},
-	{"recur and keep one release", 2, func(l *life) bool { return l.submit("every: 3m\nkeep_releases: 1") }},
+	{"recur and keep one release", 2, func(l *life) bool {
+		return l.submit("every: 3m\nkeep_releases: 1")
+	}},
 	{"train for personal models", 2, func(l *life) bool { return l.submit("personalise: true") }},
 	{"train with masks", 4, (*life).submitMasked},
 	{"recur with masks", 1, func(l *life) bool {

@@ -121,8 +121,12 @@ func drawLife(seed uint64) (steps []lifeStep) {
 	if rng.IntN(3) == 0 {
 		early[4+rng.IntN(3)] = "require an officer"
 	}
+	if seed%5 == 1 {
+		early[12], early[13] = "train a canary", "promote"
+	}
 	if seed%3 == 0 {
-		for i, name := range []string{"recur with masks", "move a node", "wait", "lose a machine", "wait"} {
+		for i, name := range []string{"recur with masks", "move a node", "wait", "lose a machine",
+			"wait"} {
 			early[7+i] = name
 		}
 	}

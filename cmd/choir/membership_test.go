@@ -248,3 +248,14 @@ func TestMembershipAnAbsenceInMidRun(t *testing.T) {
 		c.wantRuns("n1 n2 n3 n4", "baskets") // the same rows give the same model
 	})
 }
+
+func TestMembershipRegroupingWithoutAnOfflineMember(t *testing.T) {
+	withChain(t, 4, func(c *chain) {
+		c.parties["n1"].stop()
+		time.Sleep(2 * time.Minute)
+		c.join("n5")
+		c.regroup(false, 0, "add --even-if-offline")
+		c.choir("job regroup --all --even-if-offline --yes")
+		c.wantRuns("n2 n3 n4 n5")
+	})
+}

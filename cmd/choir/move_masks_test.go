@@ -36,6 +36,7 @@ func (m *removal) recurMasked(family string, rounds int) {
 
 // wantReleases checks how many models get a new release within the next runs.
 func (m *removal) wantReleases(s *lifeShop, want int) {
+	time.Sleep(time.Second) // a node that has just started first loads its releases
 	before, got := m.status(s).Models, 0
 	time.Sleep(8 * time.Minute)
 	for _, model := range m.status(s).Models {

@@ -39,11 +39,14 @@ func (t *transition) succeedNode(c *choirv1.SucceedNode) error {
 		return err
 	}
 	t.recordDate(c.TimeMs)
+	if len(t.Orders) > 0 && protocol.LaterHolders.In(t.Speaks()) {
+		t.recordProtocol() // it tells verifiers which orders the successor inherits
+	}
 	t.replaceKey(r.Succession, c.Replacement)
 	if old := t.Nodes[r.From]; r.Basis == audit.BasisFinal && !old.Revoked {
 		t.putRevoked(r.From, old)
 	}
-	t.Moves, t.Orders = t.Moves.After(r, t.Orders.Inherited(r.Succession))
+	t.Moves, t.Orders = t.Moves.After(r, t.Ledger.InheritOrders(t.Orders, r.Succession))
 	t.record(r)
 	// A node that has withdrawn leaves no copy: it destroys its rows, or its successor enrols in the
 	// same directory.

@@ -70,7 +70,7 @@ func (s *State) neededReleases(model string) map[uint64]bool {
 }
 
 // RollbackTarget returns the release to suggest for a rollback from r. This is the newest earlier
-// release that is still available and has a different model file.
+// release that is still available and has a different model file. Apply depends on this rule.
 func (s *State) RollbackTarget(r Release) (Release, bool) {
 	return s.newest(r.Model, func(old Release) bool {
 		return old.Version < cmp.Or(r.From, r.Version) && !old.Deleted &&

@@ -332,6 +332,8 @@ func summarizeRecord(rec audit.Record) string {
 		return plural(len(rec.Devices), "device", "devices")
 	case *audit.Succeeded:
 		return rec.Node + " from " + rec.From
+	case *audit.KeyReplaced:
+		return rec.Node + " takes the place of " + rec.From
 	case *audit.Dated:
 		return time.UnixMilli(rec.TimeMS).UTC().Format(time.DateOnly)
 	case *audit.ProtocolAdopted:

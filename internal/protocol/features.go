@@ -280,6 +280,8 @@ const (
 	MoveReceipts Feature = V6
 	// KeyReplacements gives a moved node's successor its place in fixed sets and in peers' pins.
 	KeyReplacements Feature = V6
+	// LaterHolders makes a restored node inherit the erasure orders of all nodes that held its rows.
+	LaterHolders Feature = V6
 	// UnverifiedErasures lets an officer close an erasure order for a node that cannot confirm it.
 	UnverifiedErasures Feature = V6
 	// SkippedTables makes erasure confirmations name the tables that describe no customers.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/protocol"
 	"choir.example/internal/protocol/device"
 	"choir.example/privacy/seal"
 )
@@ -58,7 +59,7 @@ func OrdersOf(records []Record) (all Orders) {
 
 // MovesOf returns the moves in the records of a verified log, and its orders.
 func MovesOf(records []Record) (moves Moves, all Orders) {
-	nodes := map[string]bool{}
+	nodes, l := map[string]bool{}, Ledger{}
 	for i, record := range records {
 		switch r := record.(type) {
 		case *Enrolled:
@@ -66,7 +67,10 @@ func MovesOf(records []Record) (moves Moves, all Orders) {
 		case *Order:
 			all = all.With(r, uint64(i), slices.Sorted(maps.Keys(nodes)))
 		case *Succeeded:
-			all = all.Inherited(r.Succession)
+			all = l.InheritOrders(all, r.Succession)
+			l.Successions = append(l.Successions, r.Succession)
+		case *ProtocolAdopted:
+			l.Protocol = r.Version
 		case *OrdersConfirmed:
 			all = all.Confirmed(r)
 		}
@@ -253,6 +257,17 @@ func (all Orders) Inherited(s Succession) Orders {
 		}
 	}
 	return all
+}
+
+// InheritOrders is like Orders.Inherited, but also covers the nodes that took over the rows after
+// the backup was made.
+func (l Ledger) InheritOrders(all Orders, s Succession) Orders {
+	if protocol.LaterHolders.In(l.Protocol) {
+		for _, holder := range l.Holders(s) {
+			all = all.Inherited(Succession{Node: s.Node, From: holder})
+		}
+	}
+	return all.Inherited(s)
 }
 
 // withAnswer returns a copy of o that asks the node, and has the given answer from it.

@@ -150,7 +150,7 @@ func (h *history) succeed(r *Succeeded) error {
 	if err != nil {
 		return fmt.Errorf("succession of node %s from %s: %w", r.Node, r.From, err)
 	}
-	h.moves, h.orders = h.moves.After(r, h.orders.Inherited(r.Succession))
+	h.moves, h.orders = h.moves.After(r, h.ledger.InheritOrders(h.orders, r.Succession))
 	if r.Basis == BasisFinal {
 		h.markRevoked(r.From)
 	}

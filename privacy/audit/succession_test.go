@@ -28,7 +28,9 @@ func TestVerifierChecksSuccessions(t *testing.T) {
 		return r
 	}
 	replaced := func(signer byte) Record {
-		key := func(i byte) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(append(make([]byte, 31), i)) }
+		key := func(i byte) ed25519.PrivateKey {
+			return ed25519.NewKeyFromSeed(append(make([]byte, 31), i))
+		}
 		r := &KeyReplaced{Cluster: "shop", From: "m", Node: "n"}
 		r.Delegate(key(0), key(9))
 		r.Accept(key(signer), key(1))

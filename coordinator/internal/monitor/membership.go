@@ -34,7 +34,8 @@ func (a *assessor) checkMembership() *choirv1.RegroupPlan {
 		}
 		cause := memberships{name: m}
 		plan.Jobs = append(plan.Jobs, &choirv1.RegroupJob{Name: name, Joins: m.Joins, Leaves: m.Leaves,
-			Reason: cause.String(), Obstacle: m.Obstacle(), CancelsApproval: j.Approved != ""})
+			Reason: cause.String(), Obstacle: m.Obstacle(), CancelsApproval: j.Approved != "",
+			OnlyOffline: m.OnlyOffline()})
 		if j.State != state.JobRunning || j.Stopping {
 			continue
 		}

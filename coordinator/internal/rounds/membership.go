@@ -64,6 +64,13 @@ func (m Membership) Changed() bool {
 	return len(m.Joins)+len(m.Leaves)+len(m.Replaced) > 0 || m.Unfit != ""
 }
 
+// OnlyOffline reports whether the job needs new sets, and could form them without its absent nodes.
+func (m Membership) OnlyOffline() bool {
+	absent := len(m.Absent)
+	m.Absent = nil
+	return absent > 0 && absent <= m.spare && m.Changed() && m.Obstacle() == ""
+}
+
 const regroupAll = "choir job regroup --all"
 
 // Fix returns the steps that give the job complete sets.
@@ -88,6 +95,9 @@ func (m Membership) Obstacle() string {
 		start := "start " + firstNames(m.Absent) + " (if running, see choir node status there)"
 		revoke := "if permanently gone and not moving, run " + revokeCommand(m.Absent) + "; " +
 			invite(len(m.Absent)-m.spare) + then
+		if m.OnlyOffline() {
+			revoke += ". To go ahead without them, add --even-if-offline"
+		}
 		if m.Changed() {
 			return "first " + start + " or, " + revoke
 		}

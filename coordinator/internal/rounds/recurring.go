@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/present/format"
+
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/review"
@@ -192,7 +194,14 @@ func (rs *Rounds) DescribeRun(
 ) {
 	out.Plan = j.Plan.Message()
 	if j.Routine.At != "" && !j.Ended() {
-		out.Notes = append(out.Notes, "runs start at "+j.Routine.At)
+		note := "runs start at " + j.Routine.At
+		if j.Wakes > rs.Config.Now().UnixMilli()+int64(j.MustSpec().EveryMs)+time.Hour.Milliseconds() {
+			note += "; one start is skipped, because it is too soon after the last run"
+		}
+		out.Notes = append(out.Notes, note)
+	}
+	if n := j.Routine.KeepReleases; n > 0 {
+		out.Notes = append(out.Notes, "the job keeps "+format.Count(int(n), "release"))
 	}
 	if j.Plan.Trial && j.Wakes > 0 && j.Ending.Outcome != state.RunReleased {
 		out.Notes = append(out.Notes, review.TrialLost)

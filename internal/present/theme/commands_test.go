@@ -20,7 +20,7 @@ func TestCommandsAreMarkedInAdvice(t *testing.T) {
 		"<b> [choir job show <i>] and <u>",
 	} {
 		want := marked.Replace(template.HTMLEscapeString(text))
-		if got := markCommands(plain.Replace(text)); string(got) != want {
+		if got := MarkCommands(plain.Replace(text), ""); string(got) != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}

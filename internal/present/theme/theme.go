@@ -29,6 +29,6 @@ func Style() string { return style + plot.Style }
 func New(name string) *template.Template {
 	return template.Must(template.New(name).Funcs(template.FuncMap{
 		"style":    func() template.CSS { return template.CSS(Style()) },
-		"commands": markCommands,
+		"commands": func(text string) template.HTML { return MarkCommands(text, "") },
 	}).Parse(components))
 }

@@ -127,14 +127,23 @@ func (moves Replacements) Pins(
 	listed [][32]byte, own ed25519.PublicKey,
 ) (pins [][32]byte, replaced Replacements) {
 	pins = slices.Clone(listed)
+	for _, m := range slices.Backward(moves) {
+		if m.NewKey.Equal(own) {
+			own, pins = m.OldKey, unpin(pins, m.OldKey)
+		}
+	}
 	for _, m := range moves {
-		old, before := seal.KeyFingerprint(m.OldKey), len(pins)
-		pins = slices.DeleteFunc(pins, func(pin [32]byte) bool { return pin == old })
-		if len(pins) < before && !m.NewKey.Equal(own) {
+		before := len(pins)
+		if pins = unpin(pins, m.OldKey); len(pins) < before {
 			pins, replaced = append(pins, seal.KeyFingerprint(m.NewKey)), append(replaced, m)
 		}
 	}
 	return distinctPins(pins), replaced
+}
+
+func unpin(pins [][32]byte, key ed25519.PublicKey) [][32]byte {
+	fingerprint := seal.KeyFingerprint(key)
+	return slices.DeleteFunc(pins, func(pin [32]byte) bool { return pin == fingerprint })
 }
 
 // checkGroup rejects a group in which a replaced key takes part.

@@ -50,7 +50,8 @@ func follow(t *testing.T, dir, pins string, offered ...audit.Record) (*Work, err
 			}
 			return r, nil
 		},
-		Replacements: func(_ context.Context, _ *choirv1.ReplacementsRequest, take func([][]byte) error) error {
+		Replacements: func(_ context.Context, _ *choirv1.ReplacementsRequest,
+			take func([][]byte) error) error {
 			return take(make([][]byte, min(len(offered), 1)))
 		}})
 	w := &Work{Owner: secagg.Demand{Peers: pinsOf(pins)},

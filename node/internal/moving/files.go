@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/orders"
+	"choir.example/node/internal/restores"
 	"choir.example/node/internal/witness"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -33,7 +34,7 @@ func movedFiles(dataKey *seal.Box) map[string]*seal.Box {
 		masking.Dir + "/replacements": masks,
 		// A backup has the tombstones too, but a node without tables has no backup.
 		store.ErasedFileName: dataKey.Sub("store").Sub("forgetting"),
-		"restore":            own,
+		restores.File:        own,
 		witness.File:         nil,
 	}
 }

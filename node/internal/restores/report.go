@@ -14,6 +14,7 @@ import (
 const (
 	ordersPending = "pending" // no coordinator has replied yet
 	ordersUnknown = "unknown" // the coordinators are too old, or have not recorded the succession
+	ordersHeld    = "held"    // the owner has not asked to take over the old node's privacy ledger
 	ordersChecked = "checked"
 )
 
@@ -51,10 +52,11 @@ func (r *Report) Steps() (all []Step) {
 		"ask an officer to repeat each order with choir privacy erase --again ORDER --owner-file FILE")
 	add(r.OrdersCheck == ordersPending, "officers' erasure orders have not been checked yet",
 		"start the node, and let it reach a coordinator")
+	add(r.OrdersCheck == ordersHeld, "officers' erasure orders cannot be checked yet",
+		"take over the old node's privacy ledger; see choir node succeed --help")
 	add(r.OrdersCheck == ordersUnknown && r.Unconfirmed != nil,
 		"the coordinators cannot list the old node's erasure orders",
-		"take over its privacy ledger (see choir node succeed --help), or ask an officer to issue its "+
-			"later orders for this node")
+		"ask an officer to issue its later orders for this node")
 	add(r.Unconfirmed != nil,
 		"this node cannot know which customers you erased "+strings.Join(r.Unconfirmed, ", or "),
 		"repeat those erasures with choir data erase --owner ID"+confirm)
@@ -81,8 +83,7 @@ func (r *Report) Lines() []string {
 	}
 	if r.OtherNode {
 		lines = append(lines, "if this node replaces a lost one, the operator runs choir cluster revoke "+
-			format.OneLine(cmp.Or(r.Node, "NAME"))+", and an officer closes that node's open orders "+
-			"with choir privacy close",
+			"NAME, and an officer closes that node's open orders with choir privacy close",
 			"masked jobs then need choir job regroup --all, and peers need the new pin that choir node "+
 				"fingerprint prints")
 	}

@@ -73,9 +73,15 @@ func (v Reviewer) checkOrders(ctx context.Context, r *record) bool {
 		r.Receipts = nil
 	}
 	r.Orders, err = v.Orders.Adopt(reply.Inherited, r.Receipts)
-	if slices.ContainsFunc(reply.Predecessors, func(p string) bool { return p == cmp.Or(r.From, p) }) {
+	isOrigin := func(node string) bool { return node == cmp.Or(r.From, node) }
+	unclaimed := func(h budget.Hold) bool { return isOrigin(h.Node) && h.Claim == nil }
+	switch {
+	case slices.ContainsFunc(reply.Predecessors, isOrigin):
 		r.OrdersCheck = ordersChecked
-	} else if r.OrdersCheck == ordersPending {
+	case r.OrdersCheck == ordersChecked:
+	case slices.ContainsFunc(v.ledger.Read().Succession.Holds, unclaimed):
+		r.OrdersCheck = ordersHeld
+	default:
 		r.OrdersCheck = ordersUnknown
 	}
 	return err == nil && r.OrdersCheck == ordersChecked && len(reply.Inherited) == 0

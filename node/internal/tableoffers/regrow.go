@@ -19,27 +19,47 @@ func Regrow(tables *store.Tables, replaced *schemas.Schema) (kept, lacks []strin
 		return nil, nil
 	}
 	next, err := extend(own, replaced, replaced, true)
-	if err == nil {
-		kept = describe(own, next)
-	}
-	if kept != nil {
-		_, err = tables.SetSchema(replaced.Name, next)
-	}
 	if err != nil {
-		return nil, []string{err.Error()}
+		next, lacks = own, []string{err.Error()}
 	}
-	// The owner may have turned these off deliberately, or they change how stored rows are read.
-	for key, lost := range map[string]bool{
-		"logPredictions": replaced.LogPredictions && !next.LogPredictions,
-		"noCustomers":    replaced.NoCustomers && !next.NoCustomers,
-		"replaceGroups":  replaced.ReplaceGroups && !next.ReplaceGroups,
-		"foldWidth":      replaced.FoldWidth && !next.FoldWidth,
-		"splitBy":        replaced.SplitBy != "" && replaced.SplitBy != next.SplitBy,
-	} {
-		if lost {
-			lacks = append(lacks, "it lacks the setting "+key)
+	kept = describe(own, next)
+	next = new(*next)
+	next.Columns = slices.Clone(next.Columns)
+	for i, c := range next.Columns {
+		at := schemas.ColumnIndex(replaced, c.Name)
+		if at < 0 {
+			lacks = append(lacks, "it also stores the column "+c.Name)
+		}
+		// A proposed value cannot be taken back, so this setting does not wait for the owner.
+		if c.Shareable && (at < 0 || !replaced.Columns[at].Shareable) {
+			next.Columns[i].Shareable = false
+			kept = append(kept, "column "+c.Name+" is not shareable")
 		}
 	}
-	slices.Sort(lacks)
-	return kept, lacks
+	if kept != nil {
+		if _, err := tables.SetSchema(replaced.Name, next); err != nil {
+			return nil, []string{err.Error()}
+		}
+	}
+	return kept, append(lacks, differingSettings(replaced, next)...)
+}
+
+// differingSettings names the settings on which only the owner can decide: either value may be
+// deliberate, or a change affects stored rows.
+func differingSettings(replaced, restored *schemas.Schema) (lines []string) {
+	note := func(key string, was, is bool) {
+		if was && !is {
+			lines = append(lines, "it lacks the setting "+key)
+		} else if is && !was {
+			lines = append(lines, "it turns on "+key)
+		}
+	}
+	note("foldWidth", replaced.FoldWidth, restored.FoldWidth)
+	note("logPredictions", replaced.LogPredictions, restored.LogPredictions)
+	note("noCustomers", replaced.NoCustomers, restored.NoCustomers)
+	note("replaceGroups", replaced.ReplaceGroups, restored.ReplaceGroups)
+	if replaced.SplitBy != restored.SplitBy {
+		lines = append(lines, "it has another splitBy")
+	}
+	return lines
 }

@@ -17,11 +17,12 @@
 package choirv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -20604,6 +20605,7 @@ type RegroupJob struct {
 	Reason          string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	Obstacle        string                 `protobuf:"bytes,5,opt,name=obstacle,proto3" json:"obstacle,omitempty"` // what to do first, or instead; empty if the job can be regrouped now
 	CancelsApproval bool                   `protobuf:"varint,6,opt,name=cancels_approval,json=cancelsApproval,proto3" json:"cancels_approval,omitempty"`
+	OnlyOffline     bool                   `protobuf:"varint,7,opt,name=only_offline,json=onlyOffline,proto3" json:"only_offline,omitempty"` // the only obstacle is offline members, without which the job can run
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -20676,6 +20678,13 @@ func (x *RegroupJob) GetObstacle() string {
 func (x *RegroupJob) GetCancelsApproval() bool {
 	if x != nil {
 		return x.CancelsApproval
+	}
+	return false
+}
+
+func (x *RegroupJob) GetOnlyOffline() bool {
+	if x != nil {
+		return x.OnlyOffline
 	}
 	return false
 }
@@ -22870,7 +22879,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0edevices_online\x18\xe7\x01 \x01(\rR\rdevicesOnline\x129\n" +
 	"\fregroup_plan\x18\xca\x02 \x01(\v2\x15.choir.v1.RegroupPlanR\vregroupPlan\"7\n" +
 	"\vRegroupPlan\x12(\n" +
-	"\x04jobs\x18\x01 \x03(\v2\x14.choir.v1.RegroupJobR\x04jobs\"\xad\x01\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x14.choir.v1.RegroupJobR\x04jobs\"\xd0\x01\n" +
 	"\n" +
 	"RegroupJob\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -22878,7 +22887,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06leaves\x18\x03 \x03(\tR\x06leaves\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bobstacle\x18\x05 \x01(\tR\bobstacle\x12)\n" +
-	"\x10cancels_approval\x18\x06 \x01(\bR\x0fcancelsApproval\"\x8e\x06\n" +
+	"\x10cancels_approval\x18\x06 \x01(\bR\x0fcancelsApproval\x12!\n" +
+	"\fonly_offline\x18\a \x01(\bR\vonlyOffline\"\x8e\x06\n" +
 	"\rModelOverview\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1f\n" +

@@ -25,9 +25,10 @@ Regrouping also cancels an officer's approval: a job that requires approval wait
 type regroupCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name string `arg:"" optional:"" help:"The job's name." identifier:""`
-	All  bool   `help:"Regroup all running or paused jobs that need it."`
-	Yes  bool   `help:"Do not ask for confirmation."`
+	Name    string `arg:"" optional:"" help:"The job's name." identifier:""`
+	All     bool   `help:"Regroup all running or paused jobs that need it."`
+	Offline bool   `name:"even-if-offline" help:"With --all: do not wait for offline members, which may then lose their set."`
+	Yes     bool   `help:"Do not ask for confirmation."`
 }
 
 // Help returns the detailed text for --help.

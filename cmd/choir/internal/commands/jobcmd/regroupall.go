@@ -25,7 +25,7 @@ func (c *regroupCommand) regroupAll(ctx context.Context, t *cli.Terminal) error 
 	if err != nil {
 		return err
 	}
-	plan, err := fetchRegroupPlan(ctx, f.Monitoring())
+	plan, err := c.fetchPlan(ctx, f.Monitoring())
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (c *regroupCommand) regroupAll(ctx context.Context, t *cli.Terminal) error 
 		if err := cli.Confirm(t, c.Yes, "regroup "+overview.Jobs(ready)+"?"); err != nil {
 			return err
 		}
-		if err := regroupJobs(ctx, f.Monitoring(), f.Operators(), ready); err != nil {
+		if err := c.regroupJobs(ctx, f.Monitoring(), f.Operators(), ready); err != nil {
 			return usererr.WithHint(err, "run choir job regroup --all again for the remaining jobs")
 		}
 		message = overview.Jobs(ready) + " will form new fixed sets of nodes in the next round"
@@ -51,7 +51,7 @@ func (c *regroupCommand) regroupAll(ctx context.Context, t *cli.Terminal) error 
 	return err
 }
 
-func fetchRegroupPlan(
+func (c *regroupCommand) fetchPlan(
 	ctx context.Context, monitoring choirv1.MonitoringClient,
 ) ([]*choirv1.RegroupJob, error) {
 	o, err := monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
@@ -59,6 +59,11 @@ func fetchRegroupPlan(
 		return nil, usererr.WithHint(
 			errors.New("the coordinator's version of choir is too old for --all"),
 			"run choir job regroup NAME for each job that choir status names")
+	}
+	for _, j := range o.GetRegroupPlan().GetJobs() {
+		if c.Offline && j.OnlyOffline {
+			j.Obstacle = ""
+		}
 	}
 	return o.GetRegroupPlan().GetJobs(), client.Explain(err)
 }
@@ -94,12 +99,12 @@ func printRegroupPlan(
 // regroupJobs regroups those confirmed jobs that still need it, since a prompt can stay open for
 // long. It makes two passes: a job that has missed an earlier regrouping first adopts its table's
 // sets, which may be outdated too.
-func regroupJobs(
+func (c *regroupCommand) regroupJobs(
 	ctx context.Context, monitoring choirv1.MonitoringClient, operators choirv1.OperatorsClient,
 	confirmed []string,
 ) error {
 	for pass := range 2 {
-		plan, err := fetchRegroupPlan(ctx, monitoring)
+		plan, err := c.fetchPlan(ctx, monitoring)
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"html/template"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -77,19 +76,9 @@ func (r report) render() ([]byte, error) {
 
 func thousands(n int) string { return format.Thousands(fmt.Sprint(n), ",") }
 
-// commandPattern matches a command in an escaped sentence, with its flags and placeholders.
-var commandPattern = regexp.MustCompile(`choir (data|node|job|privacy|cluster|model) [a-z]+` +
-	`( --table [\pL\d_.-]+| -o json &gt;| --[a-z-]+| [A-Z]{2,}\b)*`)
-
 // markCommands escapes a text, and makes its commands ready to copy.
 func (r report) markCommands(text string) template.HTML {
-	mark := func(command string) string {
-		if group := strings.Fields(command)[1]; group == "data" || group == "node" {
-			command += template.HTMLEscapeString(r.selector)
-		}
-		return `<code class="command">` + command + "</code>"
-	}
-	return template.HTML(commandPattern.ReplaceAllStringFunc(template.HTMLEscapeString(text), mark))
+	return theme.MarkCommands(text, r.selector)
 }
 
 // Facts returns the tiles at the top of the page.

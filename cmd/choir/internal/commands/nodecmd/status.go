@@ -28,7 +28,7 @@ type statusCommand struct {
 	Check bool `help:"Exit with code 1 if there are any alerts."`
 	All   bool `help:"Show all metrics, days and columns, and all recorded updates and declined tasks."`
 
-	Report string `help:"Write the status to this file as a web page, without customer ids or row values." placeholder:"FILE"`
+	Report string `help:"Write the status to this file as a web page, without customer ids or rows." placeholder:"FILE"`
 }
 
 // maxRecentLines limits the length of each list without --all, so that problems do not scroll off

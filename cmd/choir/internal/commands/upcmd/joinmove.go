@@ -190,7 +190,8 @@ func (c *JoinCommand) printTakeover(m *member, move *node.Move) error {
 	switch masked := len(move.Regroup) > 0 || m.config.Policy.Peers != ""; {
 	case masked && move.KeptPlace:
 		move.Regroup = nil
-		masks = "\nThe node keeps its place in masked jobs, and its peers' pins still hold.\n"
+		masks = "\nThe node keeps its place in masked jobs, and pins still hold on peers of version 6 " +
+			"or later.\n"
 	case masked:
 		masks = fmt.Sprintf("\nOwners who have pinned %s must replace its line in their peers file "+
 			"with:\n  %s %s\n", move.From, move.Fingerprint, m.Name)

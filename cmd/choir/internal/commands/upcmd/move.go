@@ -151,9 +151,10 @@ func (c *MoveCommand) confirm(t *cli.Terminal, m *node.Move, staying []string) e
 			fmt.Sprintf("add --to %s; if that node is lost or its name is taken, add --trust-log", m.To))
 	}
 	if len(m.Regroup) > 0 {
-		fmt.Fprintf(t.Err, "%s takes the place of %s in masked jobs and in its peers' pins. Do not revoke "+
-			"%[2]s, and first upgrade\nany coordinators and peers older than version 6. Otherwise these "+
-			"jobs need a regrouping: %s.\n", c.To, m.From, strings.Join(m.Regroup, ", "))
+		fmt.Fprintf(t.Err, "%s takes the place of %s in masked jobs and in its peers' pins. Do not "+
+			"revoke %[2]s, and first\nupgrade any coordinators and peers older than version 6. "+
+			"Otherwise these jobs need a regrouping: %s.\n",
+			c.To, m.From, strings.Join(m.Regroup, ", "))
 	}
 	if len(staying) > 0 {
 		fmt.Fprintf(t.Err, "These settings describe this machine and do not move: %s.\n",
