@@ -95,8 +95,8 @@ var calls = map[string]callRule{
 	// return one.
 	choirv1.Nodes_GetRelease_FullMethodName: {byNodes, anyFreshness},
 
-	choirv1.Successions_Succeed_FullMethodName:          {byNodes, command},
-	choirv1.Successions_ListReplacements_FullMethodName: {byNodes, confirmed},
+	choirv1.Successions_Succeed_FullMethodName: {byNodes, command},
+	choirv1.Replacements_List_FullMethodName:   {byNodes, confirmed},
 	// This coordinator does not have to be up to date to return a log head. A majority of the
 	// coordinators has signed the head, and nodes can detect that a head is outdated.
 	choirv1.Heads_Prove_FullMethodName: {byNodes, anyFreshness},

@@ -33,7 +33,7 @@ func TestGuardMovedNodesWaitForARegrouping(t *testing.T) {
 			r := &audit.Succeeded{
 				Succession: audit.Succession{Node: n.name, From: old[i].name, Basis: audit.BasisUnspent}}
 			service := successionsService{Coordinator: f.member(f.leader()).Coordinator}
-			if err := service.commitSuccession(t.Context(), r); err != nil {
+			if err := service.commitSuccession(t.Context(), r, nil); err != nil {
 				t.Fatal(err)
 			}
 			f.all.Go(func() { n.live(f.end) })

@@ -17,8 +17,13 @@ import (
 // maxReplacements limits the proofs in one reply, so that it fits a slow connection.
 const maxReplacements = 16
 
-// ListReplacements proves the oldest key replacements that the calling node does not know yet.
-func (c successionsService) ListReplacements(
+type replacementsService struct {
+	choirv1.UnimplementedReplacementsServer
+	*Coordinator
+}
+
+// List proves the oldest key replacements that the calling node does not know yet.
+func (c replacementsService) List(
 	ctx context.Context, req *choirv1.ReplacementsRequest,
 ) (*choirv1.ReplacementsReply, error) {
 	s, reply, known := c.replica.State(), &choirv1.ReplacementsReply{}, map[uint64]bool{}

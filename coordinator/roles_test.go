@@ -42,6 +42,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Lineage":   {seal.RoleNode},
 	"choir.v1.Relays":    {seal.RoleCoordinator},
 
+	"choir.v1.Replacements": {seal.RoleNode},
 	"choir.v1.Successions":  {seal.RoleNode},
 	"choir.v1.TableOffers":  {seal.RoleNode},
 	"choir.v1.Rosters":      {seal.RoleNone},

@@ -38,6 +38,7 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterHeadsServer(s, heads)
 	choirv1.RegisterNodesServer(s, nodesService{Coordinator: c, heads: heads})
 	choirv1.RegisterMaskingServer(s, maskingService{Coordinator: c})
+	choirv1.RegisterReplacementsServer(s, replacementsService{Coordinator: c})
 	choirv1.RegisterSuccessionsServer(s, successionsService{Coordinator: c})
 	choirv1.RegisterRelaysServer(s, relaysService{Coordinator: c})
 	choirv1.RegisterOperatorsServer(s, operatorsService{Coordinator: c})

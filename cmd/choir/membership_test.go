@@ -25,7 +25,6 @@ var chainJobs = []string{"baskets", "net", "trees"}
 const chainEvery = 5 * time.Minute
 
 func withChain(t *testing.T, parties int, story func(*chain)) {
-	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		c := &chain{m, map[string]*lifeShop{"n1": n1}}
@@ -148,6 +147,7 @@ func (c *chain) attempts() (n int) {
 }
 
 func TestMembershipAPartyJoins(t *testing.T) {
+	tier.Long.Require(t)
 	withChain(t, 6, func(c *chain) {
 		c.join("n7")
 		c.wantAlert("excluded", "node n7: not in any fixed set", "→ run choir job regroup --all")
@@ -163,6 +163,7 @@ func TestMembershipAPartyJoins(t *testing.T) {
 }
 
 func TestMembershipOneOfFourLeaves(t *testing.T) {
+	tier.Long.Require(t)
 	withChain(t, 4, func(c *chain) {
 		c.leave("n4")
 		time.Sleep(chainEvery)
@@ -174,6 +175,7 @@ func TestMembershipOneOfFourLeaves(t *testing.T) {
 }
 
 func TestMembershipOneOfThreeLeaves(t *testing.T) {
+	tier.Long.Require(t)
 	withChain(t, 3, func(c *chain) {
 		c.leave("n3")
 		time.Sleep(chainEvery)
@@ -188,6 +190,7 @@ func TestMembershipOneOfThreeLeaves(t *testing.T) {
 }
 
 func TestMembershipOneLeavesAndOneIsRestored(t *testing.T) {
+	tier.Long.Require(t)
 	withChain(t, 4, func(c *chain) {
 		c.on(c.parties["n3"], true, "", "data backup ./backup")
 		c.parties["n3"].stop()
@@ -204,6 +207,7 @@ func TestMembershipOneLeavesAndOneIsRestored(t *testing.T) {
 
 // A paused job has missed the regrouping for one party when the next one joins.
 func TestMembershipAPausedJobCatchesUp(t *testing.T) {
+	tier.Long.Require(t)
 	withChain(t, 3, func(c *chain) {
 		c.choir("job pause trees")
 		c.join("n4")
@@ -217,6 +221,7 @@ func TestMembershipAPausedJobCatchesUp(t *testing.T) {
 }
 
 func TestMembershipAnAbsenceInMidRun(t *testing.T) {
+	tier.Long.Require(t)
 	withChain(t, 4, func(c *chain) {
 		counted := func() (n uint64) {
 			for _, p := range c.status(c.parties["n4"]).Jobs {
@@ -250,6 +255,7 @@ func TestMembershipAnAbsenceInMidRun(t *testing.T) {
 }
 
 func TestMembershipRegroupingWithoutAnOfflineMember(t *testing.T) {
+	tier.Long.Require(t)
 	withChain(t, 4, func(c *chain) {
 		c.parties["n1"].stop()
 		time.Sleep(2 * time.Minute)
@@ -257,5 +263,29 @@ func TestMembershipRegroupingWithoutAnOfflineMember(t *testing.T) {
 		c.regroup(false, 0, "add --even-if-offline")
 		c.choir("job regroup --all --even-if-offline --yes")
 		c.wantRuns("n2 n3 n4 n5")
+	})
+}
+
+func TestMembershipARunThatCannotBeEvaluatedWaitsForItsRetry(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	moveShop(t, "", func(m *removal, n1 *lifeShop) {
+		for _, s := range shops(n1, m.machine("n2"), m.machine("n3")) {
+			m.fill(s)
+			m.fillValidation(s)
+		}
+		m.choir("job submit %s", m.write("job.yaml", "{name: j, schema: visits.yaml, every: 3m,\n"+
+			"  architecture: {name: logistic}, privacy: {updates: masked}}"))
+		time.Sleep(time.Minute)
+		m.on(n1, true, "", "data drop visits --yes")
+		m.fill(n1)
+		time.Sleep(4 * time.Minute)
+		last := func() string { return m.choir("job show j --runs 1 -o json") }
+		m.says(last(), `"trained_rounds":3,`, `"outcome":"failed"`, "n1 sent no evaluation")
+		m.fillValidation(n1)
+		time.Sleep(4 * time.Minute)
+		if strings.Contains(last(), `"outcome":"failed"`) {
+			m.failf(ruleWorks, "the job does not recover:\n%s", m.choir("job show j"))
+		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // WhyAwaitsSets explains why an idle masked job does not start a run that is due: too few of its
@@ -106,4 +107,22 @@ func setsBlockQuorum(s *state.State, j *state.Job, there map[string]bool) bool {
 		}
 	}
 	return 2*able < min(total, backers.Count)
+}
+
+// maxFutileRounds is how many rounds a run trains although its online nodes cannot evaluate it.
+const maxFutileRounds = 3
+
+// checkFutile fails a recurring run that can neither stop early nor replace the served model. Only
+// another round can show that the nodes evaluate again, so the job waits for its retry.
+func (rs *Rounds) checkFutile(j *state.Job, spec *choirv1.JobSpec) (err error) {
+	if spec.EveryMs == 0 || spec.Patience == 0 || j.Served.IsZero() || j.Active() != nil ||
+		len(j.Fixed) == 0 || !j.Declared().NodesEvaluate {
+		return nil
+	}
+	rs.reports.edit(j.Name, func(r *stepReport) {
+		if r.futile >= maxFutileRounds {
+			r.futile, err = 0, abandonf("%s", r.Evaluations)
+		}
+	})
+	return err
 }

@@ -23,7 +23,21 @@ func (u *unmasking) explainSets() {
 			r.Evaluations = fmt.Sprintf("round %d has no evaluation because %s", u.round.Number, why)
 			r.silenced = !absence
 		}
+		if r.silenced && u.rulesOutRelease(r.validates) {
+			r.futile++
+		} else {
+			r.futile = 0
+		}
 	})
+}
+
+// rulesOutRelease reports whether the cause of a missing evaluation also affects the final one,
+// which needs every member of a set to take part, but not to have validation rows.
+func (u *unmasking) rulesOutRelease(validates map[string]bool) bool {
+	mayValidate := func(node string) bool { has, known := validates[node]; return has || !known }
+	_, able := partition(slices.Clone(u.round.Cohort), mayValidate)
+	return u.spec.Goal == 0 && (int64(len(able)) < u.declared.LeastEvaluated ||
+		slices.ContainsFunc(u.withheld, func(node string) bool { return validates[node] }))
 }
 
 // whyUnevaluated explains why a round's fixed sets produced no evaluation, and names the nodes

@@ -46,7 +46,9 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 			// continue it later.
 			err = abandon(tooLarge)
 		case more || j.Active() != nil:
-			err = rs.round(ctx, term, job)
+			if err = rs.checkFutile(j, spec); err == nil {
+				err = rs.round(ctx, term, job)
+			}
 			if spent := (*budgetError)(nil); errors.As(err, &spent) {
 				err = rs.endExhausted(ctx, term, job, spent.reason)
 			}

@@ -32,6 +32,8 @@ type stepReport struct {
 	// sent no evaluations. The job's status then keeps showing the explanation
 	// (MaskingReport.Evaluations) until the next training round.
 	silenced bool
+	// `futile` counts the consecutive rounds that showed that the run cannot be released.
+	futile int
 }
 
 // edit passes a job's status report to the function `change`, while holding the lock. That function

@@ -124,7 +124,7 @@ func (c *Client) ListReplacements(
 ) error {
 	return c.tryEach(ctx, &route{}, func(ctx context.Context, l *link) error {
 		return l.call(ctx, CallTimeout, forever, func(ctx context.Context, _ *watchdog) error {
-			reply, err := choirv1.NewSuccessionsClient(l.conn).ListReplacements(ctx, req)
+			reply, err := choirv1.NewReplacementsClient(l.conn).List(ctx, req)
 			if err != nil {
 				return err
 			}

@@ -3725,7 +3725,7 @@ type Task struct {
 	Grouping   uint64 `protobuf:"varint,40,opt,name=grouping,proto3" json:"grouping,omitempty"`
 	Regrouping []byte `protobuf:"bytes,41,opt,name=regrouping,proto3" json:"regrouping,omitempty"`
 	// In masked jobs, changes whenever a moved node's key is replaced; 0 if none has been. See
-	// Successions.ListReplacements.
+	// Replacements.List.
 	LastReplacement uint64     `protobuf:"varint,42,opt,name=last_replacement,json=lastReplacement,proto3" json:"last_replacement,omitempty"`
 	TrainWindow     *RowWindow `protobuf:"bytes,80,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the training rows to read; all rows if absent
 	JudgeWindow     *RowWindow `protobuf:"bytes,81,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows to read; all rows if absent
@@ -23032,10 +23032,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\fRestorations\x12G\n" +
 	"\vRestoration\x12\x1c.choir.v1.RestorationRequest\x1a\x1a.choir.v1.RestorationReply2F\n" +
 	"\aRosters\x12;\n" +
-	"\aCatchUp\x12\x18.choir.v1.CatchUpRequest\x1a\x16.choir.v1.CatchUpReply2\x9a\x01\n" +
+	"\aCatchUp\x12\x18.choir.v1.CatchUpRequest\x1a\x16.choir.v1.CatchUpReply2J\n" +
 	"\vSuccessions\x12;\n" +
-	"\aSucceed\x12\x18.choir.v1.SucceedRequest\x1a\x16.choir.v1.SucceedReply\x12N\n" +
-	"\x10ListReplacements\x12\x1d.choir.v1.ReplacementsRequest\x1a\x1b.choir.v1.ReplacementsReply2F\n" +
+	"\aSucceed\x12\x18.choir.v1.SucceedRequest\x1a\x16.choir.v1.SucceedReply2R\n" +
+	"\fReplacements\x12B\n" +
+	"\x04List\x12\x1d.choir.v1.ReplacementsRequest\x1a\x1b.choir.v1.ReplacementsReply2F\n" +
 	"\x05Heads\x12=\n" +
 	"\x05Prove\x12\x1a.choir.v1.ProveHeadRequest\x1a\x18.choir.v1.ProveHeadReply2\xfc\x02\n" +
 	"\x05Peers\x12;\n" +
@@ -23682,7 +23683,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	239, // 339: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
 	28,  // 340: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
 	20,  // 341: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 342: choir.v1.Successions.ListReplacements:input_type -> choir.v1.ReplacementsRequest
+	18,  // 342: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
 	47,  // 343: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
 	155, // 344: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
 	69,  // 345: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
@@ -23746,7 +23747,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	240, // 403: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
 	29,  // 404: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
 	21,  // 405: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 406: choir.v1.Successions.ListReplacements:output_type -> choir.v1.ReplacementsReply
+	19,  // 406: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
 	48,  // 407: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
 	156, // 408: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
 	70,  // 409: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
@@ -23844,7 +23845,7 @@ func file_choir_v1_choir_proto_init() {
 			NumEnums:      3,
 			NumMessages:   269,
 			NumExtensions: 0,
-			NumServices:   21,
+			NumServices:   22,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

@@ -18,6 +18,7 @@ package choirv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -3279,8 +3280,7 @@ var Rosters_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Successions_Succeed_FullMethodName          = "/choir.v1.Successions/Succeed"
-	Successions_ListReplacements_FullMethodName = "/choir.v1.Successions/ListReplacements"
+	Successions_Succeed_FullMethodName = "/choir.v1.Successions/Succeed"
 )
 
 // SuccessionsClient is the client API for Successions service.
@@ -3291,8 +3291,6 @@ const (
 type SuccessionsClient interface {
 	// Succeed transfers the old node's privacy account to the caller. It is idempotent.
 	Succeed(ctx context.Context, in *SucceedRequest, opts ...grpc.CallOption) (*SucceedReply, error)
-	// ListReplacements proves which keys have been replaced by moves. Repeat it until it is empty.
-	ListReplacements(ctx context.Context, in *ReplacementsRequest, opts ...grpc.CallOption) (*ReplacementsReply, error)
 }
 
 type successionsClient struct {
@@ -3313,16 +3311,6 @@ func (c *successionsClient) Succeed(ctx context.Context, in *SucceedRequest, opt
 	return out, nil
 }
 
-func (c *successionsClient) ListReplacements(ctx context.Context, in *ReplacementsRequest, opts ...grpc.CallOption) (*ReplacementsReply, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReplacementsReply)
-	err := c.cc.Invoke(ctx, Successions_ListReplacements_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // SuccessionsServer is the server API for Successions service.
 // All implementations must embed UnimplementedSuccessionsServer
 // for forward compatibility.
@@ -3331,8 +3319,6 @@ func (c *successionsClient) ListReplacements(ctx context.Context, in *Replacemen
 type SuccessionsServer interface {
 	// Succeed transfers the old node's privacy account to the caller. It is idempotent.
 	Succeed(context.Context, *SucceedRequest) (*SucceedReply, error)
-	// ListReplacements proves which keys have been replaced by moves. Repeat it until it is empty.
-	ListReplacements(context.Context, *ReplacementsRequest) (*ReplacementsReply, error)
 	mustEmbedUnimplementedSuccessionsServer()
 }
 
@@ -3345,9 +3331,6 @@ type UnimplementedSuccessionsServer struct{}
 
 func (UnimplementedSuccessionsServer) Succeed(context.Context, *SucceedRequest) (*SucceedReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Succeed not implemented")
-}
-func (UnimplementedSuccessionsServer) ListReplacements(context.Context, *ReplacementsRequest) (*ReplacementsReply, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListReplacements not implemented")
 }
 func (UnimplementedSuccessionsServer) mustEmbedUnimplementedSuccessionsServer() {}
 func (UnimplementedSuccessionsServer) testEmbeddedByValue()                     {}
@@ -3388,24 +3371,6 @@ func _Successions_Succeed_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Successions_ListReplacements_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReplacementsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SuccessionsServer).ListReplacements(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Successions_ListReplacements_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SuccessionsServer).ListReplacements(ctx, req.(*ReplacementsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // Successions_ServiceDesc is the grpc.ServiceDesc for Successions service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -3417,9 +3382,113 @@ var Successions_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Succeed",
 			Handler:    _Successions_Succeed_Handler,
 		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
+	Replacements_List_FullMethodName = "/choir.v1.Replacements/List"
+)
+
+// ReplacementsClient is the client API for Replacements service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Replacements tells nodes of the keys that have been replaced by moves.
+type ReplacementsClient interface {
+	// List proves some replacements that the caller does not know. Repeat it until it is empty.
+	List(ctx context.Context, in *ReplacementsRequest, opts ...grpc.CallOption) (*ReplacementsReply, error)
+}
+
+type replacementsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewReplacementsClient(cc grpc.ClientConnInterface) ReplacementsClient {
+	return &replacementsClient{cc}
+}
+
+func (c *replacementsClient) List(ctx context.Context, in *ReplacementsRequest, opts ...grpc.CallOption) (*ReplacementsReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReplacementsReply)
+	err := c.cc.Invoke(ctx, Replacements_List_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ReplacementsServer is the server API for Replacements service.
+// All implementations must embed UnimplementedReplacementsServer
+// for forward compatibility.
+//
+// Replacements tells nodes of the keys that have been replaced by moves.
+type ReplacementsServer interface {
+	// List proves some replacements that the caller does not know. Repeat it until it is empty.
+	List(context.Context, *ReplacementsRequest) (*ReplacementsReply, error)
+	mustEmbedUnimplementedReplacementsServer()
+}
+
+// UnimplementedReplacementsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedReplacementsServer struct{}
+
+func (UnimplementedReplacementsServer) List(context.Context, *ReplacementsRequest) (*ReplacementsReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method List not implemented")
+}
+func (UnimplementedReplacementsServer) mustEmbedUnimplementedReplacementsServer() {}
+func (UnimplementedReplacementsServer) testEmbeddedByValue()                      {}
+
+// UnsafeReplacementsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ReplacementsServer will
+// result in compilation errors.
+type UnsafeReplacementsServer interface {
+	mustEmbedUnimplementedReplacementsServer()
+}
+
+func RegisterReplacementsServer(s grpc.ServiceRegistrar, srv ReplacementsServer) {
+	// If the following call panics, it indicates UnimplementedReplacementsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Replacements_ServiceDesc, srv)
+}
+
+func _Replacements_List_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReplacementsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ReplacementsServer).List(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Replacements_List_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ReplacementsServer).List(ctx, req.(*ReplacementsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Replacements_ServiceDesc is the grpc.ServiceDesc for Replacements service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Replacements_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Replacements",
+	HandlerType: (*ReplacementsServer)(nil),
+	Methods: []grpc.MethodDesc{
 		{
-			MethodName: "ListReplacements",
-			Handler:    _Successions_ListReplacements_Handler,
+			MethodName: "List",
+			Handler:    _Replacements_List_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -19,6 +19,7 @@ rows. Anyone who reads the audit log can compute some of this too. Regrouping ca
 An unmasked report is a sum over a single node, so it can be subtracted in the same way. Nodes that
 have never sent an unmasked report therefore get a set only if there are enough such nodes to hide
 each other. Until then, their rows are excluded from evaluations, statistics and trees.
+A job's next round forms its sets, so this also covers nodes that join or leave until then.
 Regrouping also cancels an officer's approval: a job that requires approval waits for a new one.`
 
 // regroupCommand implements `choir job regroup`.

@@ -197,7 +197,11 @@ func (c *JoinCommand) printTakeover(m *member, move *node.Move) error {
 			"with:\n  %s %s\n", move.From, move.Fingerprint, m.Name)
 	}
 	if len(move.Regroup) > 0 {
-		masks += regroupAdvice(move)
+		masks += regroupAdvice(move) + "A node loses its place if it was revoked, or if a coordinator " +
+			"or peer is older than version 6.\n"
+	}
+	if peers := m.config.Policy.Peers; peers != "" {
+		masks += "This node's own pins are in " + peers + ".\n"
 	}
 	serves := "no predictions over HTTP"
 	if m.config.HTTP != "" {
