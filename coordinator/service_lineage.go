@@ -42,22 +42,51 @@ func (c *lineageService) Learnt(
 			return nil, status.Errorf(codes.Internal, "record %d of the audit log: %v", i, err)
 		}
 	}
-	contributed := audit.LineageOf(records).Taught(caller(ctx).Name)
+	lineage := audit.LineageOf(records)
 	reply, contributions := &choirv1.LearntReply{}, c.contributionEncoder(s)
-	for _, l := range contributed.Releases {
-		reply.Releases = append(reply.Releases,
-			&choirv1.LearntRelease{Model: l.Model, Version: l.Version, Lessons: contributions(l.Jobs)})
+	sure, doubtful := releaseLessons{}, releaseLessons{}
+	kept := map[string][]*choirv1.Lesson{}
+	for _, node := range rowHolders(s.Ledger, caller(ctx).Name) {
+		contributed := lineage.Taught(node)
+		for _, l := range contributed.Releases {
+			sure[l.Released] = append(sure[l.Released], contributions(l.Jobs)...)
+		}
+		for _, l := range contributed.Doubtful {
+			doubtful[l.Released] = append(doubtful[l.Released], contributions(l.Jobs)...)
+		}
+		for name, j := range s.Jobs {
+			kept[name] = append(kept[name], contributions(keptContributions(contributed, s, j))...)
+		}
 	}
-	for _, l := range contributed.Doubtful {
-		reply.Doubtful = append(reply.Doubtful,
-			&choirv1.LearntRelease{Model: l.Model, Version: l.Version, Lessons: contributions(l.Jobs)})
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
-		if jobs := keptContributions(contributed, s, s.Jobs[name]); len(jobs) > 0 {
-			reply.Jobs = append(reply.Jobs, &choirv1.LearntJob{Job: name, Lessons: contributions(jobs)})
+	reply.Releases, reply.Doubtful = sure.inOrder(lineage), doubtful.inOrder(lineage)
+	for _, name := range slices.Sorted(maps.Keys(kept)) {
+		if len(kept[name]) > 0 {
+			reply.Jobs = append(reply.Jobs, &choirv1.LearntJob{Job: name, Lessons: kept[name]})
 		}
 	}
 	return reply, nil
+}
+
+type releaseLessons map[*audit.Released][]*choirv1.Lesson
+
+func (by releaseLessons) inOrder(l *audit.Lineage) (all []*choirv1.LearntRelease) {
+	for _, r := range l.Releases {
+		if by[r] != nil {
+			all = append(all, &choirv1.LearntRelease{Model: r.Model, Version: r.Version, Lessons: by[r]})
+		}
+	}
+	return all
+}
+
+// rowHolders returns a node, and the other nodes that have held the rows that it took over.
+func rowHolders(l audit.Ledger, node string) []string {
+	nodes := []string{node}
+	for _, s := range slices.Backward(l.Successions) {
+		if slices.Contains(nodes, s.Node) {
+			nodes = slices.Compact(slices.Sorted(slices.Values(append(nodes, l.Holders(s)...))))
+		}
+	}
+	return nodes
 }
 
 // keptContributions returns a node's contributions to the models that are still stored for job j.

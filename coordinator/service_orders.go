@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/encoding/blob"
+	"choir.example/internal/present/oversight"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -106,6 +107,7 @@ func (c ordersService) List(
 		reply.Moves = append(reply.Moves,
 			&choirv1.MovedNode{Name: m.Node, Successor: m.Successor, Outcome: m.Outcome})
 	}
+	next := oversight.FollowUpsOf(s.Orders, s.Ledger.Successions)
 	for _, o := range s.Orders {
 		wanted := cmp.Or(req.Action, o.Order.Action) == o.Order.Action ||
 			req.Action == audit.OrderErase && o.Order.Erases()
@@ -116,8 +118,10 @@ func (c ordersService) List(
 			Checked: o.Checked()}
 		one.Skipped = o.Skipped()
 		for _, node := range o.Outstanding() {
+			f := next(o, node)
 			one.Outstanding = append(one.Outstanding, &choirv1.OutstandingNode{Name: node,
 				Outcome: o.Answers[node].Outcome, Gaps: o.Answers[node].Gaps,
+				RepeatedAs: f.RepeatedAs, RepeatOutcome: f.RepeatOutcome, MovedIn: f.MovedIn,
 				Revoked: s.Member(node).Revoked})
 		}
 		reply.Orders = append(reply.Orders, one)
@@ -154,10 +158,8 @@ func (c ordersService) Sync(
 			reply.Predecessors = append(reply.Predecessors, one.From)
 		}
 	}
+	reply.Inherited, reply.RepeatedAs = inheritedOrders(own, who.Name, req.Known)
 	for _, o := range own {
-		if a := o.Answers[who.Name]; a.Outcome == audit.OutcomeInherited && a.Redone == 0 {
-			reply.Inherited = append(reply.Inherited, o.Order.Number)
-		}
 		_, known := slices.BinarySearch(req.Known, o.Order.Number)
 		if known || !o.Order.IsFor(who.Name) || len(reply.Orders) == maxOrdersPerReply {
 			continue
@@ -169,6 +171,28 @@ func (c ordersService) Sync(
 		reply.Orders = append(reply.Orders, proven)
 	}
 	return reply, nil
+}
+
+// inheritedOrders returns the inherited orders that a node has not carried out, and their pending
+// repeats. After a partial repeat, the remaining rows are not due to the restore.
+func inheritedOrders(
+	all audit.Orders, node string, known []uint64,
+) (open []uint64, repeats map[uint64]uint64) {
+	next, repeats := oversight.FollowUpsOf(all, nil), map[uint64]uint64{}
+	for _, o := range all {
+		if a := o.Answers[node]; a.Outcome != audit.OutcomeInherited || a.Redone > 0 {
+			continue
+		}
+		f := next(o, node)
+		if f.RepeatOutcome != audit.OutcomePartial {
+			open = append(open, o.Order.Number)
+		}
+		_, has := slices.BinarySearch(known, f.RepeatedAs) // a pending repeat moves with the node
+		if f.IsPending() || f.RepeatOutcome == audit.OutcomeInherited && has {
+			repeats[o.Order.Number] = f.RepeatedAs
+		}
+	}
+	return open, repeats
 }
 
 func (c ordersService) proveOrder(

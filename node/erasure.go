@@ -67,6 +67,9 @@ func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 		o.ReleasesUnknown = err.Error()
 	} else {
 		erasure.AddAffectedModels(o, all, n.outbox.Journal.LastSent)
+		if len(o.Releases) == 0 {
+			o.ReleasesUnknown = n.budget.restores.UnrecordedOrigin()
+		}
 	}
 	return o, nil
 }

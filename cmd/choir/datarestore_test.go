@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"runtime"
 	"strings"
@@ -53,10 +54,10 @@ func TestRestoreAlertsUntilErasuresAreRepeated(t *testing.T) {
 		n1.stop()
 		m.order("dan", "--nodes n1")
 		n2 := m.machine("n2")
-		m.on(n2, true, "officers' erasure orders: 2, 3\n", "data restore ./rows")
+		m.on(n2, true, "lack erasure orders 2, 3\n", "data restore ./rows")
 		m.wantOutstanding(1, "")
 		m.on(n2, false, "you erased on n1 since 2040-01-01", "node status --check")
-		m.wantText(m.choir("status -o json"), "reopened erasure orders: 2, 3")
+		m.wantText(m.choir("status -o json"), "reopened erasure orders 2, 3")
 		m.wantText(m.choir("status -o json"), "choir privacy close n1")
 		m.choir("cluster revoke n1 --yes")
 		m.choir("privacy close n1 --reason lost --context ./olga")
@@ -66,7 +67,7 @@ func TestRestoreAlertsUntilErasuresAreRepeated(t *testing.T) {
 		n3 := m.move(n2, "n3")
 		m.finishMove("n2")
 		time.Sleep(time.Minute)
-		m.wantRestoreAlert(n3, "orders: 3;", "choir privacy erase --again")
+		m.wantRestoreAlert(n3, "order 3;", "choir privacy erase --again 3")
 		m.completeOrder("dan", "--again 3")
 		time.Sleep(5 * time.Minute)
 		m.wantRestoreAlert(n3)
@@ -92,7 +93,7 @@ func TestRestoreWithoutCoordinators(t *testing.T) {
 		m.on(n2, true, "have not been checked", "node erasures --confirm-restore")
 		m.startCoordinator(nil)
 		time.Sleep(3 * time.Minute)
-		m.wantRestoreAlert(n2, "orders: 1, 2;")
+		m.wantRestoreAlert(n2, "orders 1, 2;")
 		m.on(n2, true, "", "data drop sales --yes")
 		m.wantRestoreAlert(n2)
 	})
@@ -147,7 +148,7 @@ func TestRestoreInheritsTheOrdersOfLaterMachines(t *testing.T) {
 		m.finishMove("n1")
 		m.completeOrder("dan", "--nodes z1")
 		moved.stop()
-		m.on(m.machine("n2"), true, "officers' erasure orders: 2, 3\n", "data restore ./rows")
+		m.on(m.machine("n2"), true, "lack erasure orders 2, 3\n", "data restore ./rows")
 		m.wantOutstanding(3, "n2:inherited")
 	})
 }
@@ -161,10 +162,11 @@ func TestRestoreOfPrivateRowsAlertsUntilOrdersAreChecked(t *testing.T) {
 		n1.stop()
 		n2 := m.machine("n2")
 		m.on(n2, true, "cannot be checked yet", "data restore ./rows")
+		m.on(n2, true, "takeover from n1 is not recorded", "data show --owner dan")
 		m.on(n2, true, "the alert stays", "node erasures --confirm-restore")
 		m.choir("cluster revoke n1 --yes")
 		m.on(n2, true, "", "node succeed --trust-log")
-		m.wantRestoreAlert(n2, "orders: 2;")
+		m.wantRestoreAlert(n2, "order 2;")
 	})
 }
 
@@ -186,5 +188,80 @@ func TestRestoreNamesSettingsThatTheOwnerHadTurnedOff(t *testing.T) {
 		if table, _ := n1.node.Tables().Find("s"); table.Schema().Columns[1].Shareable {
 			m.failf(ruleWorks, "the restored column is shareable")
 		}
+	})
+}
+
+func TestRestoreAlertsFollowARepeatedOrder(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	for _, outcome := range []string{"done", "partial"} {
+		moveShop(t, "erasures: {delay: 15m}", func(m *removal, n1 *lifeShop) {
+			m.capAt(3)
+			if outcome == "done" {
+				m.on(n1, true, "", "data drop visits --yes")
+			}
+			m.addCustomers(n1)
+			m.on(n1, true, "", "data backup ./rows")
+			m.order("anna", "--nodes n1")
+			n2 := m.machine("n2")
+			m.on(n2, true, "--again 1 ", "data restore ./rows")
+			m.on(n2, true, "the alert stays", "node erasures --confirm-restore")
+			m.order("anna", "--again 1 --nodes n2")
+			time.Sleep(30 * time.Second)
+			m.on(n2, true, "", "node erasures --cancel 2")
+			time.Sleep(5 * time.Minute)
+			m.wantRestoreAlert(n2, "--again 1 ")
+			m.wantText(m.choir("status -o json"), "--again 1 ")
+
+			m.order("anna", "--again 1 --nodes n2")
+			m.acrossRestarts(n2, func() {
+				for _, text := range []string{fmt.Sprint(m.status(n2).Alerts), m.choir("status -o json"),
+					m.choir("privacy erasures")} {
+					if !strings.Contains(text, "repeated as order 3") || strings.Contains(text, "--again") {
+						m.failf(ruleWorks, "during the delay: %s", text)
+					}
+				}
+			})
+			m.wantText(m.choir("audit report -o json"), `"repeated_as":3`)
+			time.Sleep(25 * time.Minute)
+			m.acrossRestarts(n2, func() {
+				m.wantRestoreAlert(n2)
+				if text := m.choir("status -o json"); strings.Contains(text, "the rows of n1") {
+					m.failf(ruleWorks, "after the outcome %s: %s", outcome, text)
+				}
+			})
+			if outcome == "partial" {
+				m.wantText(m.choir("privacy erasures"), "n2 (partial: a table has no owner column)")
+			}
+		})
+	}
+}
+
+// acrossRestarts runs a check before and after a restart of a node and the coordinator.
+func (m *removal) acrossRestarts(s *lifeShop, check func()) {
+	time.Sleep(time.Minute)
+	check()
+	m.stopCoordinator()
+	m.startCoordinator(nil)
+	m.on(s, true, "", "node status")
+	time.Sleep(time.Minute)
+	check()
+}
+
+func TestRestoredAndMovedRowsKeepTheirReleases(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	moveShop(t, "", func(m *removal, n1 *lifeShop) {
+		m.addCustomers(n1)
+		m.choir("job submit %s", m.write("job.yaml", "{name: z, schema: sales.yaml, rounds: 2,\n"+
+			"  architecture: {name: mlp, hidden: [2]}, minimum_cohort: 1}"))
+		time.Sleep(time.Minute)
+		const want, show = "releases trained on these rows: z@1\n", "data show --owner anna"
+		m.on(n1, true, want, show)
+		m.on(n1, true, "", "data backup ./rows")
+		n2 := m.machine("n2")
+		m.on(n2, true, "", "data restore ./rows")
+		m.on(n2, true, want, show)
+		m.on(m.move(n2, "n3"), true, want, show)
 	})
 }

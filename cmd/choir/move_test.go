@@ -260,6 +260,7 @@ func TestMoveCarriesErasureOrders(t *testing.T) {
 		if s := m.status(n2); len(s.Erasures) != 1 || s.Rows["train"] != 2 {
 			m.failf(ruleWorks, "n2 has orders %+v and rows %v; want ben's row hidden", s.Erasures, s.Rows)
 		}
+		m.wantText(m.choir("privacy erasures"), "n2 (took over the rows in a move")
 		time.Sleep(16 * time.Minute)
 		// Only the order that the old node never received is outstanding on its successor.
 		open := m.choir("privacy erasures")

@@ -169,8 +169,9 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 		}
 	}
 	p = pageBy(r, "orders", taskRows, len(open))
+	next := oversight.FollowUpsOf(s.Orders, s.Ledger.Successions)
 	for _, one := range pageSlice(p, open) {
-		o := oversight.OrderOf(one, func(node string) bool { return s.Member(node).Revoked })
+		o := oversight.OrderOf(one, func(node string) bool { return s.Member(node).Revoked }, next)
 		rows = append(rows, orderRow{o, oversight.JoinFirst(o.Outstanding, maxNamedNodes)})
 	}
 	return rows, p
@@ -200,10 +201,11 @@ func orderAdvice(s *state.State, shown []orderRow) []string {
 // erasureCaveats returns the limits of all erasures, including those that are no longer open.
 func erasureCaveats(s *state.State) []string {
 	var erasures []oversight.Order
+	next := oversight.FollowUpsOf(s.Orders, s.Ledger.Successions)
 	for _, o := range s.Orders {
 		if o.Order.Erases() {
 			erasures = append(erasures,
-				oversight.OrderOf(o, func(node string) bool { return s.Member(node).Revoked }))
+				oversight.OrderOf(o, func(node string) bool { return s.Member(node).Revoked }, next))
 		}
 	}
 	lines := oversight.Caveats(s.Moves, erasures...)

@@ -86,12 +86,13 @@ func (r *builder) addNodes() {
 func (r *builder) addOrders(records []audit.Record) {
 	moves, orders := audit.MovesOf(records)
 	r.Moves = moves
+	next := oversight.FollowUpsOf(orders, r.ledger.Successions)
 	for _, s := range orders {
 		last := max(s.Order.TimeMS, s.ClosedMS)
 		for _, answer := range s.Answers {
 			last = max(last, answer.TimeMS)
 		}
-		o := oversight.OrderOf(s, func(node string) bool { return r.node(node).departed })
+		o := oversight.OrderOf(s, func(node string) bool { return r.node(node).departed }, next)
 		switch {
 		case len(o.Outstanding) == 0 && dayOf(last) < r.From && int(s.Leaf) < r.firstInPeriod:
 		case s.Order.Action == audit.OrderRecall:

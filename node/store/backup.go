@@ -44,6 +44,10 @@ func (s *Store) Restore(
 	return s.List(), nil
 }
 
+// RestoredUntil returns a Unix time by which all rows from a backup had arrived, or 0 if the table
+// was never restored.
+func (sn *Snapshot) RestoredUntil() int64 { return recovery.RestoredUntil(sn.base) }
+
 // IsCatchingUp reports whether the table may have forgotten row keys, as it may after a restore.
 // Private jobs with a window then exclude rows with new keys, which could get a second budget.
 func (s *Store) IsCatchingUp() bool { return s.table.IsCatchingUp() }

@@ -97,7 +97,7 @@ func Advice(orders ...Order) (lines []string) {
 	for _, o := range orders {
 		older = older || len(o.Unchecked) > 0
 		for _, n := range o.Outstanding {
-			if n.Outcome == audit.OutcomePartial {
+			if n.Outcome == audit.OutcomePartial && !n.IsPending() {
 				for _, name := range gapsOf(n.Gaps) {
 					gaps[name] = true
 				}

@@ -39,18 +39,20 @@ type Outstanding struct {
 	// Gaps is a comma-separated list of the reasons why the node's erasure was only partial, as in
 	// audit.Confirmation. Older nodes do not report it.
 	Gaps string `json:"gaps,omitempty"`
+	FollowUp
 }
 
 // OrderOf converts the state of an erasure or recall order in the audit log to an Order. The
 // callback `departed` reports whether a node is no longer a member of the federation.
-func OrderOf(s audit.OrderState, departed func(node string) bool) Order {
+func OrderOf(s audit.OrderState, departed func(node string) bool, next FollowUps) Order {
 	r := s.Order
 	o := Order{Number: r.Number, Record: s.Leaf, Time: time.UnixMilli(r.TimeMS).UTC(), By: r.By,
 		Reason: r.Reason, Model: r.Model, Version: r.Version, Repeats: r.Repeats,
 		Nodes: append([]string{}, s.Asked...), Outstanding: []Outstanding{}}
 	for _, node := range s.Outstanding() {
 		a := s.Answers[node]
-		o.Outstanding = append(o.Outstanding, Outstanding{node, a.Outcome, departed(node), a.Gaps})
+		o.Outstanding = append(o.Outstanding,
+			Outstanding{node, a.Outcome, departed(node), a.Gaps, next(s, node)})
 	}
 	if r.Erases() {
 		o.Unchecked = Unchecked(s.Asked, s.Checked(), o.Outstanding)
@@ -92,10 +94,19 @@ func (n Outstanding) String() string {
 		audit.OutcomeLost: "the node cannot carry out the order, for example after it was restored " +
 			"from a backup; run choir privacy erase --again",
 		audit.OutcomeInherited: "holds rows restored from another node that the order covers; " +
-			"unless the order moved with them, run choir privacy erase --again",
+			"run choir privacy erase --again",
 	}[n.Outcome]
-	if n.Revoked && n.Outcome == "" {
+	switch {
+	case n.Revoked && n.Outcome == "":
 		why = "no longer a member"
+	case n.Revoked: // it will confirm nothing more
+	case n.IsPending():
+		why = fmt.Sprintf("repeated as order %d, which awaits confirmation", n.RepeatedAs)
+	case n.RepeatedAs > 0 && n.Outcome == audit.OutcomeInherited:
+		why = fmt.Sprintf("repeated as order %d; see that order", n.RepeatedAs)
+	case n.MovedIn:
+		why = "took over the rows in a move; it confirms by itself if choir node erasures lists the " +
+			"order there, and otherwise needs choir privacy erase --again"
 	}
 	return fmt.Sprintf("%s (%s)", n.Node, why)
 }

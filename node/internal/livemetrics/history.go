@@ -103,6 +103,18 @@ func (h *history) moveMark(to examples.Mark) {
 	}
 }
 
+// skipRestored treats the rows that arrived up to a Unix time as older than the release, which they
+// may have trained before their backup was restored. It reports whether h.ReleaseMark has moved.
+func (h *history) skipRestored(until int64) bool {
+	end := examples.EndOf(time.Unix(until+1, 0))
+	if until == 0 || end.Compare(h.ReleaseMark) <= 0 {
+		return false
+	}
+	h.moveMark(end)
+	h.First, h.ReleaseMark, h.ReportedUntil = end, end, max(h.ReportedUntil, until)
+	return true
+}
+
 // closeOpen finalises the scores in h.open, which cover the most recently evaluated rows. It adds
 // them to h.Periods and advances h.Mark past those rows.
 func (h *history) closeOpen() {

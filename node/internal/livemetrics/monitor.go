@@ -367,6 +367,9 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	if h.open != nil && h.open.models() != g.models() {
 		h.closeOpen()
 	}
+	if h.skipRestored(rows.Snapshot().RestoredUntil()) {
+		w.stateOf(name).reference = reference{}
+	}
 	h.expire(now, last)
 	logErr := w.measureLog(ctx, &g, rows, &h) // a damaged log must not stop the drift check
 	h.open = nil

@@ -66,7 +66,8 @@ type Follower struct {
 	// keeps returning an error until this call is over.
 	CaughtUp func(context.Context)
 
-	wake chan struct{} // wakes Run when there may be new work; capacity 1
+	wake     chan struct{} // wakes Run when there may be new work; capacity 1
+	progress chan struct{} // see Progress; capacity 1
 
 	mu        sync.Mutex // guards the fields below
 	verified  verifiedOrders
@@ -83,7 +84,7 @@ type Follower struct {
 
 // Open loads the verified orders that the node has saved in dir.
 func (f *Follower) Open(dir string, box *seal.Box) (err error) {
-	f.wake = make(chan struct{}, 1)
+	f.wake, f.progress = make(chan struct{}, 1), make(chan struct{}, 1)
 	f.verified, err = openVerified(dir, box)
 	f.behind = f.verified.lost != nil
 	return err
@@ -133,9 +134,14 @@ func (f *Follower) HasWork() bool {
 	return hasUnknownOrder(f.known(), f.announced)
 }
 
-func (f *Follower) signal() {
+// Progress tells one receiver that the node has accepted or confirmed an order.
+func (f *Follower) Progress() <-chan struct{} { return f.progress }
+
+func (f *Follower) signal() { trySend(f.wake) }
+
+func trySend(c chan<- struct{}) {
 	select {
-	case f.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -191,6 +197,7 @@ func (f *Follower) signOutcome(e *entry, outcome string) {
 	}
 	c.Sign(e.Digest, f.Key)
 	e.Answer, e.Sent = c, false
+	trySend(f.progress)
 }
 
 // Run fetches and executes orders, and sends confirmations, until ctx is done.
@@ -398,6 +405,7 @@ func (f *Follower) execute(ctx context.Context, d delivery) error {
 	defer f.mu.Unlock()
 	before := *e
 	e.Taken = true
+	trySend(f.progress)
 	if outcome != "" {
 		f.signOutcome(e, outcome)
 	}

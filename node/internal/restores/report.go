@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/alerts"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/overview"
 )
 
@@ -34,6 +35,8 @@ type Report struct {
 	Unconfirmed []string `json:"unconfirmed,omitempty"`  // where and when the owner may have erased
 	Lacks       []string `json:"schema_lacks,omitempty"` // against the replaced tables
 	JobsNeed    []string `json:"jobs_need,omitempty"`
+	// RepeatedAs maps the orders that an officer has repeated to the new, pending orders.
+	RepeatedAs map[uint64]uint64 `json:"repeated_as,omitempty"`
 }
 
 // Step is a problem that remains after a restore, and its fix.
@@ -47,9 +50,12 @@ func (r *Report) Steps() (all []Step) {
 		}
 	}
 	const confirm = ", then run choir node erasures --confirm-restore"
-	numbers := strings.Fields(strings.Trim(fmt.Sprint(r.Orders), "[]"))
-	add(len(numbers) > 0, "the backup may lack officers' erasure orders: "+overview.Names(numbers),
-		"ask an officer to repeat each order with choir privacy erase --again ORDER --owner-file FILE")
+	if len(r.Orders) > 0 {
+		add(true, "the backup may lack erasure "+oversight.OrderNumbers(r.Orders),
+			oversight.AskToRepeat(r.Orders))
+	}
+	add(len(r.RepeatedAs) > 0, oversight.DescribeRepeats(r.RepeatedAs),
+		"keep the node running until the delay is over, which choir node erasures shows")
 	add(r.OrdersCheck == ordersPending, "officers' erasure orders have not been checked yet",
 		"start the node, and let it reach a coordinator")
 	add(r.OrdersCheck == ordersHeld, "officers' erasure orders cannot be checked yet",

@@ -148,6 +148,16 @@ func (t *Tracker) finish(r *record, how *store.Restoring, replaced []*schemas.Sc
 	}
 }
 
+// UnrecordedOrigin returns a text if the log does not link this node to the node of its backup.
+func (t *Tracker) UnrecordedOrigin() string {
+	r := t.read()
+	if r.OrdersCheck == "" || r.OrdersCheck == ordersChecked {
+		return ""
+	}
+	return "the takeover from " + cmp.Or(r.From, "the old node") +
+		" is not recorded, so trace that node too"
+}
+
 // Alerts returns the alert of an unsettled restore, unless its tables have been dropped.
 func (t *Tracker) Alerts() []alerts.Alert {
 	r := t.read()

@@ -46,6 +46,7 @@ func (v Reviewer) Review(
 	jobsChecked := v.checkJobs(ctx, &now)
 	err = v.change(func(r *record) {
 		r.OrdersCheck, r.Orders, r.JobsNeed = now.OrdersCheck, now.Orders, now.JobsNeed
+		r.RepeatedAs = now.RepeatedAs
 		r.JobsFit = jobsChecked && r.JobsNeed == nil
 		if confirm {
 			r.Unconfirmed, r.Lacks = nil, nil
@@ -73,6 +74,8 @@ func (v Reviewer) checkOrders(ctx context.Context, r *record) bool {
 		r.Receipts = nil
 	}
 	r.Orders, err = v.Orders.Adopt(reply.Inherited, r.Receipts)
+	r.RepeatedAs = reply.RepeatedAs
+	r.Orders = slices.DeleteFunc(r.Orders, func(n uint64) bool { return r.RepeatedAs[n] > 0 })
 	isOrigin := func(node string) bool { return node == cmp.Or(r.From, node) }
 	unclaimed := func(h budget.Hold) bool { return isOrigin(h.Node) && h.Claim == nil }
 	switch {
@@ -120,6 +123,8 @@ func (v Reviewer) Run(ctx context.Context) {
 			return
 		case <-v.wake:
 			wait = first
+		case <-v.Orders.Progress():
+			wait = time.Second
 		case <-due:
 			_, _ = v.Review(ctx, false, first) // after an error, the alert stays
 			wait = min(2*wait, longest)

@@ -17,12 +17,11 @@
 package choirv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -18589,7 +18588,10 @@ type OutstandingNode struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Outcome       string                 `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"` // the outcome that the node last reported; empty if it has not reported
 	Revoked       bool                   `protobuf:"varint,3,opt,name=revoked,proto3" json:"revoked,omitempty"`
-	Gaps          string                 `protobuf:"bytes,4,opt,name=gaps,proto3" json:"gaps,omitempty"` // comma-separated list of what a partial erasure did not cover (privacy/audit)
+	Gaps          string                 `protobuf:"bytes,4,opt,name=gaps,proto3" json:"gaps,omitempty"`                                          // comma-separated list of what a partial erasure did not cover (privacy/audit)
+	RepeatedAs    uint64                 `protobuf:"varint,340,opt,name=repeated_as,json=repeatedAs,proto3" json:"repeated_as,omitempty"`         // the latest order that repeats this one for the node
+	RepeatOutcome string                 `protobuf:"bytes,341,opt,name=repeat_outcome,json=repeatOutcome,proto3" json:"repeat_outcome,omitempty"` // the node's outcome for that order
+	MovedIn       bool                   `protobuf:"varint,342,opt,name=moved_in,json=movedIn,proto3" json:"moved_in,omitempty"`                  // the node inherited the order in a move
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18650,6 +18652,27 @@ func (x *OutstandingNode) GetGaps() string {
 		return x.Gaps
 	}
 	return ""
+}
+
+func (x *OutstandingNode) GetRepeatedAs() uint64 {
+	if x != nil {
+		return x.RepeatedAs
+	}
+	return 0
+}
+
+func (x *OutstandingNode) GetRepeatOutcome() string {
+	if x != nil {
+		return x.RepeatOutcome
+	}
+	return ""
+}
+
+func (x *OutstandingNode) GetMovedIn() bool {
+	if x != nil {
+		return x.MovedIn
+	}
+	return false
 }
 
 // OrderNews summarises the orders that apply to one node.
@@ -18788,8 +18811,9 @@ type SyncOrdersReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Orders        []*ProvenOrder         `protobuf:"bytes,1,rep,name=orders,proto3" json:"orders,omitempty"` // the oldest orders that the node does not have, oldest first
 	News          *OrderNews             `protobuf:"bytes,2,opt,name=news,proto3" json:"news,omitempty"`
-	Predecessors  []string               `protobuf:"bytes,340,rep,name=predecessors,proto3" json:"predecessors,omitempty"`   // the nodes whose rows the log shows the caller to hold
-	Inherited     []uint64               `protobuf:"varint,341,rep,packed,name=inherited,proto3" json:"inherited,omitempty"` // their erasure orders that the caller has yet to answer
+	Predecessors  []string               `protobuf:"bytes,340,rep,name=predecessors,proto3" json:"predecessors,omitempty"`                                                                                           // the nodes whose rows the log shows the caller to hold
+	Inherited     []uint64               `protobuf:"varint,341,rep,packed,name=inherited,proto3" json:"inherited,omitempty"`                                                                                         // their erasure orders that the caller has yet to answer
+	RepeatedAs    map[uint64]uint64      `protobuf:"bytes,342,rep,name=repeated_as,json=repeatedAs,proto3" json:"repeated_as,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by inherited order, the pending order that repeats it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -18848,6 +18872,13 @@ func (x *SyncOrdersReply) GetPredecessors() []string {
 func (x *SyncOrdersReply) GetInherited() []uint64 {
 	if x != nil {
 		return x.Inherited
+	}
+	return nil
+}
+
+func (x *SyncOrdersReply) GetRepeatedAs() map[uint64]uint64 {
+	if x != nil {
+		return x.RepeatedAs
 	}
 	return nil
 }
@@ -22714,12 +22745,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\askipped\x18\x1e \x03(\v2\".choir.v1.OrderStatus.SkippedEntryR\askipped\x1a:\n" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"m\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd3\x01\n" +
 	"\x0fOutstandingNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x18\n" +
 	"\arevoked\x18\x03 \x01(\bR\arevoked\x12\x12\n" +
-	"\x04gaps\x18\x04 \x01(\tR\x04gaps\"q\n" +
+	"\x04gaps\x18\x04 \x01(\tR\x04gaps\x12 \n" +
+	"\vrepeated_as\x18\xd4\x02 \x01(\x04R\n" +
+	"repeatedAs\x12&\n" +
+	"\x0erepeat_outcome\x18\xd5\x02 \x01(\tR\rrepeatOutcome\x12\x1a\n" +
+	"\bmoved_in\x18\xd6\x02 \x01(\bR\amovedIn\"q\n" +
 	"\tOrderNews\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1e\n" +
@@ -22730,12 +22765,17 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x11SyncOrdersRequest\x12\x14\n" +
 	"\x05known\x18\x01 \x03(\x04R\x05known\x12$\n" +
 	"\rconfirmations\x18\x02 \x03(\fR\rconfirmations\x123\n" +
-	"\x06member\x18\x03 \x01(\v2\x1b.choir.v1.MembershipRequestR\x06member\"\xad\x01\n" +
+	"\x06member\x18\x03 \x01(\v2\x1b.choir.v1.MembershipRequestR\x06member\"\xb9\x02\n" +
 	"\x0fSyncOrdersReply\x12-\n" +
 	"\x06orders\x18\x01 \x03(\v2\x15.choir.v1.ProvenOrderR\x06orders\x12'\n" +
 	"\x04news\x18\x02 \x01(\v2\x13.choir.v1.OrderNewsR\x04news\x12#\n" +
 	"\fpredecessors\x18\xd4\x02 \x03(\tR\fpredecessors\x12\x1d\n" +
-	"\tinherited\x18\xd5\x02 \x03(\x04R\tinherited\";\n" +
+	"\tinherited\x18\xd5\x02 \x03(\x04R\tinherited\x12K\n" +
+	"\vrepeated_as\x18\xd6\x02 \x03(\v2).choir.v1.SyncOrdersReply.RepeatedAsEntryR\n" +
+	"repeatedAs\x1a=\n" +
+	"\x0fRepeatedAsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\";\n" +
 	"\vProvenOrder\x12\x14\n" +
 	"\x05proof\x18\x01 \x01(\fR\x05proof\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\"1\n" +
@@ -23065,7 +23105,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 269)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 270)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -23339,6 +23379,7 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	nil,                               // 269: choir.v1.NodeStatus.LabelsEntry
 	nil,                               // 270: choir.v1.CreateToken.LabelsEntry
 	nil,                               // 271: choir.v1.OrderStatus.SkippedEntry
+	nil,                               // 272: choir.v1.SyncOrdersReply.RepeatedAsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	58,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -23605,163 +23646,164 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	26,  // 261: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
 	237, // 262: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
 	234, // 263: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	242, // 264: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	242, // 265: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	245, // 266: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	247, // 267: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	246, // 268: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	246, // 269: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	248, // 270: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	254, // 271: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	255, // 272: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	252, // 273: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
-	257, // 274: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	256, // 275: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
-	262, // 276: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	265, // 277: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	260, // 278: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
-	261, // 279: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
-	81,  // 280: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	81,  // 281: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	263, // 282: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	264, // 283: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	79,  // 284: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
-	81,  // 285: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
-	78,  // 286: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
-	81,  // 287: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	23,  // 288: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	25,  // 289: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	31,  // 290: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	26,  // 291: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	36,  // 292: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	61,  // 293: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	64,  // 294: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	68,  // 295: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	71,  // 296: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	54,  // 297: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	88,  // 298: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	90,  // 299: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	93,  // 300: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	95,  // 301: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	102, // 302: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	104, // 303: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	106, // 304: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	109, // 305: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	113, // 306: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	117, // 307: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	119, // 308: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	121, // 309: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	111, // 310: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	123, // 311: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	125, // 312: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	134, // 313: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	136, // 314: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	140, // 315: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	140, // 316: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	71,  // 317: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	68,  // 318: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	147, // 319: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	150, // 320: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	127, // 321: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	129, // 322: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	238, // 323: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	133, // 324: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	132, // 325: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	131, // 326: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	69,  // 327: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	151, // 328: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	153, // 329: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	227, // 330: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	229, // 331: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	235, // 332: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 333: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 334: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 335: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
-	10,  // 336: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	202, // 337: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	15,  // 338: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
-	239, // 339: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	28,  // 340: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	20,  // 341: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	18,  // 342: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
-	47,  // 343: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	155, // 344: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	69,  // 345: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	68,  // 346: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	157, // 347: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	163, // 348: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	165, // 349: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	56,  // 350: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	258, // 351: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	24,  // 352: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	24,  // 353: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	32,  // 354: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	27,  // 355: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	45,  // 356: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	63,  // 357: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	65,  // 358: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	69,  // 359: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	72,  // 360: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	55,  // 361: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	89,  // 362: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	91,  // 363: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	94,  // 364: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	96,  // 365: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	103, // 366: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	105, // 367: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	107, // 368: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	110, // 369: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	114, // 370: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	118, // 371: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	120, // 372: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	122, // 373: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	112, // 374: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	124, // 375: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	126, // 376: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	135, // 377: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	137, // 378: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	141, // 379: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	141, // 380: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	72,  // 381: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	69,  // 382: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	148, // 383: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	69,  // 384: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	128, // 385: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	130, // 386: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	69,  // 387: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	72,  // 388: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	72,  // 389: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	137, // 390: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 391: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	152, // 392: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	154, // 393: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	228, // 394: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	230, // 395: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	236, // 396: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 397: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 398: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 399: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
-	11,  // 400: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	203, // 401: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	16,  // 402: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
-	240, // 403: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	29,  // 404: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	21,  // 405: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	19,  // 406: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
-	48,  // 407: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	156, // 408: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	70,  // 409: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	69,  // 410: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	159, // 411: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	164, // 412: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	166, // 413: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	57,  // 414: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	259, // 415: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	352, // [352:416] is the sub-list for method output_type
-	288, // [288:352] is the sub-list for method input_type
-	288, // [288:288] is the sub-list for extension type_name
-	288, // [288:288] is the sub-list for extension extendee
-	0,   // [0:288] is the sub-list for field type_name
+	272, // 264: choir.v1.SyncOrdersReply.repeated_as:type_name -> choir.v1.SyncOrdersReply.RepeatedAsEntry
+	242, // 265: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	242, // 266: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	245, // 267: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	247, // 268: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	246, // 269: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	246, // 270: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	248, // 271: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	254, // 272: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	255, // 273: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	252, // 274: choir.v1.Condition.proposals:type_name -> choir.v1.ValueProposal
+	257, // 275: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	256, // 276: choir.v1.ModelCondition.cards:type_name -> choir.v1.LiveCard
+	262, // 277: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	265, // 278: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	260, // 279: choir.v1.Overview.regroup_plan:type_name -> choir.v1.RegroupPlan
+	261, // 280: choir.v1.RegroupPlan.jobs:type_name -> choir.v1.RegroupJob
+	81,  // 281: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	81,  // 282: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	263, // 283: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	264, // 284: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	79,  // 285: choir.v1.ModelOverview.standing:type_name -> choir.v1.Standing
+	81,  // 286: choir.v1.ModelOverview.live_baselines:type_name -> choir.v1.Figure
+	78,  // 287: choir.v1.ModelOverview.live_scorecard:type_name -> choir.v1.Scorecard
+	81,  // 288: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	23,  // 289: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	25,  // 290: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	31,  // 291: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	26,  // 292: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	36,  // 293: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	61,  // 294: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	64,  // 295: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	68,  // 296: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	71,  // 297: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	54,  // 298: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	88,  // 299: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	90,  // 300: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	93,  // 301: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	95,  // 302: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	102, // 303: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	104, // 304: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	106, // 305: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	109, // 306: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	113, // 307: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	117, // 308: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	119, // 309: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	121, // 310: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	111, // 311: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	123, // 312: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	125, // 313: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	134, // 314: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	136, // 315: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	140, // 316: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	140, // 317: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	71,  // 318: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	68,  // 319: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	147, // 320: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	150, // 321: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	127, // 322: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	129, // 323: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	238, // 324: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	133, // 325: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	132, // 326: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	131, // 327: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	69,  // 328: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	151, // 329: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	153, // 330: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	227, // 331: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	229, // 332: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	235, // 333: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 334: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 335: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 336: choir.v1.TableOffers.List:input_type -> choir.v1.TableOffersRequest
+	10,  // 337: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	202, // 338: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	15,  // 339: choir.v1.Moves.Finish:input_type -> choir.v1.FinishMoveRequest
+	239, // 340: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	28,  // 341: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	20,  // 342: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	18,  // 343: choir.v1.Replacements.List:input_type -> choir.v1.ReplacementsRequest
+	47,  // 344: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	155, // 345: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	69,  // 346: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	68,  // 347: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	157, // 348: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	163, // 349: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	165, // 350: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	56,  // 351: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	258, // 352: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	24,  // 353: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	24,  // 354: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	32,  // 355: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	27,  // 356: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	45,  // 357: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	63,  // 358: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	65,  // 359: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	69,  // 360: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	72,  // 361: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	55,  // 362: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	89,  // 363: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	91,  // 364: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	94,  // 365: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	96,  // 366: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	103, // 367: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	105, // 368: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	107, // 369: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	110, // 370: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	114, // 371: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	118, // 372: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	120, // 373: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	122, // 374: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	112, // 375: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	124, // 376: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	126, // 377: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	135, // 378: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	137, // 379: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	141, // 380: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	141, // 381: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	72,  // 382: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	69,  // 383: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	148, // 384: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	69,  // 385: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	128, // 386: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	130, // 387: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	69,  // 388: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	72,  // 389: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	72,  // 390: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	137, // 391: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 392: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	152, // 393: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	154, // 394: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	228, // 395: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	230, // 396: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	236, // 397: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 398: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 399: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 400: choir.v1.TableOffers.List:output_type -> choir.v1.TableOffer
+	11,  // 401: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	203, // 402: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	16,  // 403: choir.v1.Moves.Finish:output_type -> choir.v1.FinishMoveReply
+	240, // 404: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	29,  // 405: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	21,  // 406: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	19,  // 407: choir.v1.Replacements.List:output_type -> choir.v1.ReplacementsReply
+	48,  // 408: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	156, // 409: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	70,  // 410: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	69,  // 411: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	159, // 412: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	164, // 413: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	166, // 414: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	57,  // 415: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	259, // 416: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	353, // [353:417] is the sub-list for method output_type
+	289, // [289:353] is the sub-list for method input_type
+	289, // [289:289] is the sub-list for extension type_name
+	289, // [289:289] is the sub-list for extension extendee
+	0,   // [0:289] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -23843,7 +23885,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   269,
+			NumMessages:   270,
 			NumExtensions: 0,
 			NumServices:   22,
 		},

@@ -59,6 +59,23 @@ type Restore struct {
 	tx       *table.Tx
 	ledger   []byte // the ledger in the backup; nil if there is none
 	receipts []byte // see Backup.Receipts
+	horizon  int64  // later arrival times come from a wrong clock
+	newest   int64  // see RestoredUntil
+}
+
+const restoredValue = engine.LocalPrefix + "restored"
+
+// RestoredUntil returns the Unix time at which the newest restored row first arrived, or 0.
+func RestoredUntil(sn *engine.Snapshot) int64 {
+	b, _ := sn.Value(restoredValue) // the value is in memory, so reading cannot fail
+	at, _ := binary.Varint(b)
+	return at
+}
+
+func (r *Restore) noteArrival(at int64) {
+	if at <= r.horizon {
+		r.newest = max(r.newest, at)
+	}
 }
 
 // Summary describes a committed restore.
@@ -85,7 +102,7 @@ func BeginRestore(t *table.Table) (*Restore, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Restore{tx: tx}, nil
+	return &Restore{tx: tx, horizon: t.Now().AddDate(0, 0, 1).Unix()}, nil
 }
 
 // Abort ends the restore. Unless it was committed, nothing is restored.
@@ -121,6 +138,9 @@ func (r *Restore) PassLedger(to Ledger, also func(ledger []byte) error) (err err
 // dates to the restored table; see table.Tx.KeepFirstSeen.
 func (r *Restore) Commit(emptied *table.Table) error {
 	if err := r.tx.KeepFirstSeen(emptied); err != nil {
+		return err
+	}
+	if err := r.tx.PutValue(restoredValue, binary.AppendVarint(nil, r.newest)); err != nil {
 		return err
 	}
 	return r.tx.Commit()
@@ -303,6 +323,7 @@ func (re *streamReader) takeImport(body []byte) error {
 			return err
 		}
 	}
+	re.noteArrival(r.Time.Unix())
 	r.ID = re.tx.NewImportID()
 	re.to, re.want, re.got, re.last, re.feedbackRows = re.tx.AddImport(r), r.Rows+r.Hidden, 0, 0, 0
 	re.to.Now, re.imports = r.Time.Unix(), append(re.imports, re.to.Import)
@@ -322,6 +343,7 @@ func (re *streamReader) takeBlock(body []byte) error {
 	}
 	for i, m := range rows.Meta {
 		re.got++
+		re.noteArrival(max(m.Arrived, m.Matured))
 		if schemas.CheckStored(re.lenient, rows.Row(i)) != nil || engine.CheckPart(m.Part) != nil {
 			return re.unfit()
 		}

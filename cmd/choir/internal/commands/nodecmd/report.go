@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	_ "embed"
+	"errors"
 	"fmt"
 	"html/template"
+	"io"
 	"math"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -20,6 +24,7 @@ import (
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/plot"
 	"choir.example/internal/present/theme"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -28,7 +33,7 @@ import (
 var reportHTML string
 
 // report is the page of --report. It must not show the parts of the status that can quote rows,
-// such as Fit, Erasures, SharedErrors and the tables' Doubts.
+// such as Fit, SharedErrors, the tables' Doubts, and an erasure's Owner, Reason and Failure.
 type report struct {
 	*node.Status
 	Now      time.Time
@@ -55,12 +60,39 @@ func (c *statusCommand) writeReport(t *cli.Terminal, file localnode.File, s *nod
 	}
 	page, err := r.render()
 	if err == nil {
-		err = seal.WriteFile(c.Report, page)
+		err = replaceReport(c.Report, page)
 	}
 	if err == nil {
 		fmt.Fprintf(t.Err, "wrote %s (%s)\n", c.Report, format.Count(len(s.Alerts), "alert"))
 	}
 	return err
+}
+
+// replaceReport writes a page, unless that would destroy anything but an earlier report.
+func replaceReport(path string, page []byte) error {
+	if !isReplaceable(path) {
+		return usererr.WithHint(fmt.Errorf("%s exists, and is not an earlier report", path),
+			"pass the name of a new file to --report")
+	}
+	err := seal.WriteFile(path, page)
+	if cause, ok := errors.AsType[syscall.Errno](err); ok { // omit the temporary file's name
+		return fmt.Errorf("write %s: %w", path, cause)
+	}
+	return err
+}
+
+func isReplaceable(path string) bool {
+	const marker = `<meta name="generator" content="choir node status">`
+	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() {
+		return err != nil // the write reports any cause other than a missing file
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head, err := io.ReadAll(io.LimitReader(f, 256))
+	return err == nil && (len(head) == 0 || bytes.Contains(head, []byte(marker)))
 }
 
 func (r report) render() ([]byte, error) {
@@ -69,6 +101,7 @@ func (r report) render() ([]byte, error) {
 		"when":  func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") },
 		"bytes": format.Bytes[int], "first": oversight.JoinFirst[string],
 		"number": thousands, "split": strings.Split, "commands": r.markCommands,
+		"seconds":  func(n int64) time.Duration { return time.Duration(n) * time.Second },
 		"isBetter": func(v scorecard.Verdict) bool { return v == scorecard.Better },
 	}).Parse(reportHTML)).Execute(&page, r)
 	return format.ShowBidi(page.Bytes()), err

@@ -3,6 +3,7 @@ package nodecmd
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -25,22 +26,44 @@ func TestReportStaysShortAndQuotesNoRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Erasures = []node.Erasure{{Owner: "SECRET"}}
+	s.Erasures = []node.Erasure{{Order: 6, Begun: true, Failure: "SECRET"},
+		{Order: 7, Owner: "SECRET", Reason: "SECRET", SecondsLeft: 3600}}
 	s.Sent = []node.Sent{{Kind: "query", Question: "SECRET"}}
 	for i := range 999 {
 		s.Sent = append(s.Sent, node.Sent{Job: fmt.Sprint("j", i/3), Kind: "train", Policy: "masked"})
 	}
 	b, err := report{Status: s, Now: now, selector: " --node north"}.render()
 	page := string(b)
-	if err != nil || len(page) > 30_000 || strings.Count(page, "<tr>") != 9 {
+	if err != nil || len(page) > 30_000 || strings.Count(page, "<tr>") != 12 {
 		t.Fatalf("%d bytes, %d rows: %v", len(page), strings.Count(page, "<tr>"), err)
 	}
 	for text, want := range map[string]bool{"SECRET": false, "<script": false, ">981<": true,
+		"after 1h0m0s": true, ">choir node erasures --cancel 7 --node north<": true,
 		">choir data schema --table t -o json &gt; FILE --node north<": true,
 		">choir job regroup --all<":                                    true,
 		">baseline<":                                                   true, "No history yet": true} {
 		if strings.Contains(page, text) != want {
 			t.Errorf("the page contains %q: %v", text, !want)
+		}
+	}
+}
+
+func TestReportReplacesOnlyReportsAndEmptyFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	page, _ := report{Status: &node.Status{}}.render()
+	for old, replaced := range map[string]bool{"": true, string(page): true, "a,b\n": false,
+		"<!doctype html>": false} {
+		if err := os.WriteFile("file", []byte(old), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := replaceReport("file", []byte("new"))
+		if now, _ := os.ReadFile("file"); (err == nil) != replaced || (string(now) != old) != replaced {
+			t.Errorf("%.20q became %.20q: %v", old, now, err)
+		}
+	}
+	for _, path := range []string{".", "missing/page", "file/page"} {
+		if err := replaceReport(path, page); err == nil || strings.Contains(err.Error(), ".new-") {
+			t.Errorf("%s: %v", path, err)
 		}
 	}
 }

@@ -139,7 +139,9 @@ func orderProgress(o *audit.Order, status *choirv1.OrderStatus) oversight.Order 
 	open := []oversight.Outstanding{}
 	for _, n := range status.Outstanding {
 		open = append(open,
-			oversight.Outstanding{Node: n.Name, Outcome: n.Outcome, Revoked: n.Revoked, Gaps: n.Gaps})
+			oversight.Outstanding{Node: n.Name, Outcome: n.Outcome, Revoked: n.Revoked, Gaps: n.Gaps,
+				FollowUp: oversight.FollowUp{RepeatedAs: n.RepeatedAs, RepeatOutcome: n.RepeatOutcome,
+					MovedIn: n.MovedIn}})
 	}
 	return oversight.Order{Number: o.Number, Nodes: o.Nodes, Outstanding: open,
 		Skipped:   status.Skipped,
