@@ -275,7 +275,8 @@ func TestMembershipARunThatCannotBeEvaluatedWaitsForItsRetry(t *testing.T) {
 			m.fillValidation(s)
 		}
 		m.choir("job submit %s", m.write("job.yaml", "{name: j, schema: visits.yaml, every: 3m,\n"+
-			"  architecture: {name: logistic}, privacy: {updates: masked}}"))
+			"  rounds: 200, stop_early: {patience: 3}, architecture: {name: logistic},\n"+
+			"  privacy: {updates: masked}}"))
 		time.Sleep(time.Minute)
 		m.on(n1, true, "", "data drop visits --yes")
 		m.fill(n1)

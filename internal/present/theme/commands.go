@@ -18,7 +18,7 @@ func MarkCommands(text, selector string) template.HTML {
 	out, done, escape := "", 0, template.HTMLEscapeString
 	for _, at := range commandInText.FindAllStringSubmatchIndex(text, -1) {
 		command := text[at[2]:at[3]]
-		if strings.HasPrefix(command, "choir data") || strings.HasPrefix(command, "choir node") {
+		if group := strings.Fields(command)[1]; group == "data" || group == "node" {
 			command += selector
 		}
 		out += escape(text[done:at[2]]) + `<code class="command">` + escape(command) + "</code>"
