@@ -159,3 +159,8 @@ func (c consoleSource) Present(ctx context.Context) map[string]bool {
 	}
 	return names
 }
+
+// ReleaseTime returns when a release was made, in Unix milliseconds, or 0 if that is unknown.
+func (c consoleSource) ReleaseTime(s *state.State, r state.Release) int64 {
+	return c.timeline.Dates(s).ReleaseTime(r)
+}

@@ -290,3 +290,29 @@ func TestMembershipARunThatCannotBeEvaluatedWaitsForItsRetry(t *testing.T) {
 		}
 	})
 }
+
+func TestMembershipStalePinsRaiseOneSteadyAlert(t *testing.T) {
+	tier.Long.Require(t)
+	withChain(t, 3, func(c *chain) {
+		n1, n2, n3 := c.parties["n1"], c.parties["n2"], c.parties["n3"]
+		c.write("peers", "%s", n1.fingerprint+n2.fingerprint+n3.fingerprint)
+		for _, s := range shops(n1, n2) {
+			c.write(s.name+".yaml", "name: %[1]s\ndir: %[1]s\npolicy: {peers: peers}\n", s.name)
+			c.fill(s)
+		}
+		c.on(n3, true, "", "data backup ./backup")
+		c.leave("n3")
+		n4 := c.machine("n4")
+		c.on(n4, true, "", "data restore ./backup")
+		time.Sleep(chainEvery)
+		c.regroup(true, 3)
+		time.Sleep(time.Minute)
+		for range 40 {
+			c.wantAlert("stalled", "pinned each other → ask the owners to correct their peers files")
+			time.Sleep(15 * time.Second)
+		}
+		c.write("peers", "%s", n1.fingerprint+n2.fingerprint+n4.fingerprint)
+		time.Sleep(2 * chainEvery)
+		c.wantAlert("")
+	})
+}

@@ -18,9 +18,10 @@ type clusterBody struct {
 	Alive         int
 	Replicas      []replicaRow
 	Nodes         int
-	Revoked       int // number of revoked nodes
+	Revoked       int // number of revoked nodes that have not moved
 	Devices       int
 	Running, Jobs int
+	Resting       int
 	Releases      int
 	Records       uint64
 	Root          string
@@ -75,16 +76,20 @@ func clusterOf(s *state.State, self string, seen Cluster) clusterBody {
 	for _, name := range slices.Sorted(maps.Keys(s.Joins)) {
 		b.Waiting = append(b.Waiting, joinRow{name, s.Joins[name].Address})
 	}
-	for _, n := range s.Nodes {
-		if n.Revoked {
-			b.Revoked++
-		} else {
+	moved := successors(s)
+	for name, n := range s.Nodes {
+		if !n.Revoked {
 			b.Nodes++
+		} else if moved[name] == "" {
+			b.Revoked++
 		}
 	}
 	for _, j := range s.Jobs {
-		if j.State == state.JobRunning {
+		switch j.Shown() {
+		case state.JobRunning:
 			b.Running++
+		case state.JobResting:
+			b.Resting++
 		}
 	}
 	for _, rs := range s.Releases {

@@ -33,8 +33,7 @@ func newModelRow(o *choirv1.Overview, m *choirv1.ModelOverview) modelRow {
 		row.ServedBy = "not tracked for devices"
 	}
 	for _, alert := range o.Concerns {
-		if alert.Model == m.Model || alert.Job != "" && alert.Job == m.Job ||
-			slices.Contains(alert.Jobs, m.Job) {
+		if alert.Model == m.Model || slices.Contains(alert.Jobs, m.Job) {
 			row.Alerts = append(row.Alerts, alert)
 		}
 	}

@@ -33,6 +33,7 @@ type nodeBody struct {
 	Models    []nodeModel
 	Tables    []tableRow
 	Note      string
+	Successor string // empty unless the node has moved
 }
 
 // nodeModel describes a model's live metrics on one node.
@@ -63,7 +64,8 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	if i < 0 {
 		return view{}, errNotFound
 	}
-	b := nodeBody{NodeStatus: all[i], Reserved: member.Reserved, Note: verifiedNote(all[i : i+1])}
+	b := nodeBody{NodeStatus: all[i], Reserved: member.Reserved, Note: verifiedNote(all[i : i+1]),
+		Successor: successors(s)[name]}
 	var whole *choirv1.Overview
 	if source, ok := c.source.(conditionSource); ok && !member.Revoked {
 		b.Condition, b.Concerns, whole = source.Condition(ctx, s, name)

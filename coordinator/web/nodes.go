@@ -20,18 +20,24 @@ type nodesBody struct {
 	Note   string
 	Pager  pager
 	Nodes  []*choirv1.NodeStatus
+
+	Successors map[string]string
+	HasLabels  bool // whether a node on this page has labels
 }
 
 // behind selects the nodes that lack their expected release or cannot install releases.
 const behind = "behind"
 
 func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
-	var b nodesBody
+	b := nodesBody{Successors: successors(s)}
 	states := []string{"present", "resting", "away", "revoked", behind}
+	if len(b.Successors) > 0 {
+		states = slices.Insert(states, len(states)-1, "moved")
+	}
 	text, wanted := b.Filter.add(r, "q", "Name or label"), b.Filter.add(r, "state", "State", states...)
 	all, counts := c.statuses(r.Context(), s), map[string]int{}
 	for _, n := range all {
-		in := []string{presence(n)}
+		in := []string{presence(n, b.Successors[n.Name])}
 		if len(rollout.Problems(n)) > 0 {
 			in = append(in, behind)
 		}
@@ -53,13 +59,26 @@ func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 	}
 	b.Pager = pageBy(r, "from", listRows, len(b.Nodes))
 	b.Nodes = pageSlice(b.Pager, b.Nodes)
+	b.HasLabels = slices.ContainsFunc(b.Nodes,
+		func(n *choirv1.NodeStatus) bool { return len(n.Labels) > 0 })
 	b.Note = verifiedNote(b.Nodes)
 	return view{"nodes", "nodes", "Nodes", b}, nil
 }
 
+// successors maps each node that has moved to the node that has taken its place.
+func successors(s *state.State) map[string]string {
+	all := map[string]string{}
+	for _, r := range s.Replacements {
+		all[r.From] = r.Node
+	}
+	return all
+}
+
 // presence returns a node's state in one word.
-func presence(n *choirv1.NodeStatus) string {
+func presence(n *choirv1.NodeStatus, successor string) string {
 	switch {
+	case successor != "":
+		return "moved"
 	case n.Revoked:
 		return "revoked"
 	case n.Present:

@@ -106,9 +106,10 @@ func TestOverviewShowsTheTrendOverRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.state.Jobs["purchase"] = &state.Job{Name: "purchase", Spec: spec, State: state.JobRunning}
+	s.state.Releases["shop"][0].Variants[0].Evaluation.Examples = 800
 	s.state.Releases["shop"] = append(s.state.Releases["shop"], state.Release{Model: "shop",
 		Version: 2, Job: "purchase", Variants: []state.Variant{{Name: "float32", Published: true,
-			Evaluation: state.Evaluation{Examples: 8, AUC: 700_000}}}})
+			Evaluation: state.Evaluation{Examples: 800, AUC: 700_000}}}})
 	want(t, page(t, s, "/"), "over 2 runs: from 0.912 to 0.700", `d="M 3.0,3.0 117.0,25.0"`)
 }
 

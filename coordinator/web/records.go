@@ -279,6 +279,17 @@ func title(name string) string {
 	return b.String()
 }
 
+// jobActions describes the actions of audit.JobControlled records.
+var jobActions = map[string]string{
+	"again": "a new run started", "onward": "a new run continued from the last run's model",
+	"rest": "the run ended", "early": "training stopped early", "delete": "deleted",
+	audit.ActionFail: "the run failed", audit.ActionRetry: "the failed run resumed",
+	audit.ActionRegroup: "fixed sets regrouped",
+	audit.ActionRoutine: "time of day or number of kept releases changed",
+	state.ActionPause:   "paused", state.ActionResume: "resumed", state.ActionStop: "stopped",
+	state.ActionContinue: "continued", state.ActionKeep: "number of kept models changed",
+}
+
 // summarizeRecord returns a short summary of an audit record.
 func summarizeRecord(rec audit.Record) string {
 	v := reflect.Indirect(reflect.ValueOf(rec))
@@ -317,6 +328,8 @@ func summarizeRecord(rec audit.Record) string {
 			summary += "; the previous root is retired"
 		}
 		return summary
+	case *audit.JobControlled:
+		return rec.Job + ": " + cmp.Or(jobActions[rec.Action], rec.Action)
 	case *audit.JobUpdated:
 		return rec.Terms.Job + ", by " + rec.Terms.By
 	case *audit.SchemaExtended:

@@ -28,9 +28,16 @@ type releasesBody struct {
 type releaseRow struct {
 	state.Release
 	Metric, Baseline, Source string
+	CreatedMs                int64 // 0 if unknown
 }
 
-func releases(r *http.Request, s *state.State) (view, error) {
+// datedSource is an optional interface of a Source. It also knows the times of rollbacks and of
+// releases of jobs that do not recur, which the state lacks.
+type datedSource interface {
+	ReleaseTime(*state.State, state.Release) int64
+}
+
+func (c *console) releases(r *http.Request, s *state.State) (view, error) {
 	var b releasesBody
 	var all []state.Release
 	models := slices.Sorted(maps.Keys(s.Releases))
@@ -45,6 +52,11 @@ func releases(r *http.Request, s *state.State) (view, error) {
 	b.Pager = pageBy(r, "from", listRows, len(all))
 	for _, rel := range pageSlice(b.Pager, all) {
 		row := releaseRow{Release: rel}
+		if source, ok := c.source.(datedSource); ok {
+			row.CreatedMs = source.ReleaseTime(s, rel)
+		} else if rel.From == 0 {
+			row.CreatedMs = rel.Time
+		}
 		row.Metric, row.Baseline, row.Source = releaseStanding(s, rel).Headline.Cells()
 		b.Releases = append(b.Releases, row)
 	}
@@ -85,6 +97,7 @@ type releaseBody struct {
 	Columns []metricValue
 	Rows    []variantRow
 	Basis   string // Basis describes the data on which the metrics were measured.
+	Caveat  string // shown above the metrics
 	// Standing compares the release with its baseline.
 	Standing metricfmt.Standing
 	// Trial compares a canary with the previous release. It is nil unless this release is a canary.
@@ -165,7 +178,9 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 	}
 	if rel.IsBaskets() {
 		body.Basis = rollout.DescribeNewest(rel.Log().Newest())
-	} else if !rel.MadeUp {
+	} else if rel.MadeUp {
+		body.Caveat = "These " + metricfmt.SyntheticNote
+	} else {
 		e := rel.Variants[0].Evaluation
 		body.Basis = rollout.DescribeEvaluationData(e.Nodes, e.Examples, !rel.Judge.All())
 	}

@@ -117,5 +117,5 @@ func metricTile(r runs.Run) theme.Fact {
 		return theme.Fact{Name: "Validation"}
 	}
 	return theme.Fact{Name: "Validation " + c.Metric[:split], Value: c.Metric[split+1:],
-		Note: "baseline " + cmp.Or(c.Baseline, "unknown")}
+		Note: cmp.Or(c.Caveat, "baseline "+cmp.Or(c.Baseline, "unknown"))}
 }

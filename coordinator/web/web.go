@@ -143,7 +143,7 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	mux.HandleFunc("GET /jobs", c.page(jobs))
 	mux.HandleFunc("GET /jobs/{job}", c.page(c.job))
 	mux.HandleFunc("GET /jobs/{job}/runs/{run}", c.page(run))
-	mux.HandleFunc("GET /releases", c.page(releases))
+	mux.HandleFunc("GET /releases", c.page(c.releases))
 	mux.HandleFunc("GET /releases/{model}/{version}", c.page(c.release))
 	mux.HandleFunc("GET /officer", c.page(c.officer))
 	mux.HandleFunc("GET /officer/{node}", c.page(periods))

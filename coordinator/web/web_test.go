@@ -149,6 +149,8 @@ func TestClusterPage(t *testing.T) {
 		"10.0.0.2:7100", "unreachable", "1\u202f200", `2 <small>1 revoked</small>`,
 		`1 <small>1 running</small>`)
 	s := site(t)
+	s.state.Jobs["purchase"].Wakes = 1
+	want(t, page(t, s, "/cluster"), "0 running, 1 resting")
 	s.state.Joins = map[string]state.Join{"c3": {Address: "10.0.0.3:7100"}}
 	want(t, page(t, s, "/cluster"), "Waiting to join", "c3", "10.0.0.3:7100")
 }
@@ -197,7 +199,8 @@ func TestJobPage(t *testing.T) {
 	want(t, page(t, site(t), "/jobs/purchase"), "training round, 1 of 2 updates accepted, attempt 2",
 		"32 16", "at most 1m30s", "1 or 2", "choir job pause purchase", `href="/jobs/purchase/runs/1"`)
 	body := page(t, site(t), "/jobs/purchase/runs/1")
-	want(t, body, "running", "too few updates", "attempt 2", "0.912", "0.250", "0.700",
+	want(t, body, "running", `colspan="99"><small>too few updates`, "attempt 2",
+		"0.912", "0.250", "0.700",
 		`<a href="/nodes/n2">n2</a></td>`, audit.ReasonShape, "4 rejected updates in older rounds",
 		`aria-label="AUC on the nodes`)
 	if rounds := regexp.MustCompile(`data-name="Round">(\d)`).FindAllStringSubmatch(body,
@@ -211,7 +214,7 @@ func TestAJobShowsTheMetricOfItsRelease(t *testing.T) {
 	s.state.Releases["shop"][0].Variants[0].Evaluation.AUC = 934_500
 	s.state.Jobs["purchase"].State = state.JobFinished
 	want(t, page(t, s, "/jobs"), "AUC 0.934")
-	want(t, page(t, s, "/jobs/purchase"), "Validation AUC</dt><dd>0.934 ")
+	want(t, page(t, s, "/jobs/purchase"), "Validation AUC</dt><dd>0.934 ", `"problem">too few rows`)
 }
 
 // A release without any published variant is shown as withheld, with the reason.
@@ -537,5 +540,37 @@ func TestURLsAcceptNames(t *testing.T) {
 	s.state.Releases[id] = s.state.Releases["shop"]
 	for _, target := range []string{"/nodes/北京", "/jobs/北京", "/releases/北京/1"} {
 		page(t, s, target)
+	}
+}
+
+func TestAMovedNodeIsNotShownAsRevoked(t *testing.T) {
+	s := site(t)
+	s.state.Replacements = []state.Replacement{{From: "n3", Node: "n1"}}
+	body := page(t, s, "/nodes?state=moved")
+	want(t, body, "state moved", `state=revoked">0<`)
+	never(t, body, "Labels")
+	want(t, page(t, s, "/nodes/n3"), "state moved", `moved to <a href="/nodes/n1"`)
+	never(t, page(t, s, "/cluster"), "revoked")
+}
+
+func TestSyntheticMetricsAreExplained(t *testing.T) {
+	s := site(t)
+	never(t, page(t, s, "/releases/shop/1"), "synthetic")
+	s.state.Releases["shop"][0].MadeUp = true
+	want(t, page(t, s, "/releases/shop/1"), "These metrics on synthetic rows")
+}
+
+type dated struct{ fixed }
+
+func (dated) ReleaseTime(*state.State, state.Release) int64 { return 60_000 }
+
+func TestReleasesShowTheirTimes(t *testing.T) {
+	never(t, page(t, site(t), "/releases"), "round 2")
+	want(t, page(t, dated{site(t)}, "/releases"), "1970-01-01 00:01")
+}
+
+func TestJobActionsAreDescribed(t *testing.T) {
+	for action, text := range map[string]string{"fail": "j: the run failed", "other": "j: other"} {
+		want(t, summarizeRecord(&audit.JobControlled{Job: "j", Action: action}), text)
 	}
 }

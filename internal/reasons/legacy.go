@@ -185,3 +185,14 @@ func DecodeWarning(text string, columns iter.Seq[string]) (w Warning) {
 	}
 	return w
 }
+
+var missingPin = regexp.MustCompile(`the node's owner pins peers|(; the peers file of [^;)]+)`)
+
+// MissingPins finds the exclusions for pins in an attempt's reason, which package secagg words
+// without a code. Each result is a message suffix that names a peers file, or "" if it is unknown.
+func MissingPins(text string) (clauses []string) {
+	for _, match := range missingPin.FindAllStringSubmatch(text, -1) {
+		clauses = append(clauses, match[1])
+	}
+	return clauses
+}

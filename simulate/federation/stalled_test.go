@@ -39,7 +39,7 @@ func TestStatusNamesAStalePin(t *testing.T) {
 				s.rests()
 				s.writePeers(file, NodeName(0))
 				time.Sleep(10 * time.Minute)
-				s.wantAlert(overview.Stalled, "cannot complete round", "check their peers files",
+				s.wantAlert(overview.Stalled, "cannot complete round", "correct their peers files",
 					"the peers file of "+owner+" does not list "+NodeName(1))
 				s.writePeers(file, s.Nodes()...)
 				s.rests()

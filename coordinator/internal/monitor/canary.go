@@ -79,7 +79,7 @@ func (a *assessor) checkCanary(r state.Release) {
 	problem := WhyNoCanaryCounts(a.State, r, a.Nodes)
 	fix := fmt.Sprintf("run choir model promote %s --force", r.Model)
 	if problem == "" {
-		began := a.Dates.releaseTime(a.firstAfter(r.Model, r.Canary.After, state.Release.IsCanary))
+		began := a.Dates.ReleaseTime(a.firstAfter(r.Model, r.Canary.After, state.Release.IsCanary))
 		if began == 0 || a.since(began) < canaryDecisionTimeout {
 			return
 		}

@@ -70,6 +70,8 @@ func (a *assessor) checkJob(j *state.Job) {
 	case unapproved != "":
 		add(overview.Approval, unapproved, approve)
 	case a.lacksSets(j): // the cases below would report its symptoms
+	case a.missingPins(j) != nil:
+		a.stalledByPins = append(a.stalledByPins, j.Name)
 	case j.Ending.Failed >= minFailedRuns,
 		j.Ending.Failed > 0 && a.isRunDue(j) && j.Wakes-j.Ending.Time > quickRetry.Milliseconds():
 		failed := "has failed its last run"

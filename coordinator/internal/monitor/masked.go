@@ -3,11 +3,13 @@ package monitor
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/overview"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -46,7 +48,14 @@ func (a *assessor) checkMasked(v *modelView) {
 	v.LiveRows, v.LiveNodes = uint64(e.Examples), uint32(e.Nodes)
 	rerun := v.release // so that the run's verdict needs as many rows as a release's
 	rerun.Variants = []state.Variant{{Evaluation: e}}
-	v.LiveIsValidation, v.LiveScorecard = true, a.State.Standing(rerun).Scorecard
+	standing := a.State.Standing(rerun)
+	v.LiveIsValidation, v.LiveScorecard, standing.Backtest = true, standing.Scorecard, nil
+	// Older nodes and basket recommenders send no scorecard, but the run has a pooled baseline.
+	h := metricfmt.StandingOf(standing).Headline
+	if v.LiveScorecard == nil && h.Baseline != nil && h.Metric == v.Live.Key {
+		v.LiveBaselines = []*choirv1.Figure{{Key: "baseline", Title: h.BaselineName,
+			Millionths: int64(math.Round(*h.Baseline * 1e6))}}
+	}
 	compared := false
 	for _, r := range a.references(v) {
 		then := r.Variants[0].Evaluation
@@ -106,7 +115,7 @@ func (a *assessor) references(v *modelView) []state.Release {
 		if r.Version >= v.Release || r.Withheld() != "" {
 			continue
 		}
-		replaced := a.Dates.releaseTime(all[len(all)-1])
+		replaced := a.Dates.ReleaseTime(all[len(all)-1])
 		if a.since(replaced) > referencePeriod || r.Job != v.Job || r.Label != v.release.Label ||
 			v.job.Updated != nil && r.Version <= v.job.Updated.Over {
 			break

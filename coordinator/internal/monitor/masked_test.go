@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/baseline"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -70,5 +71,16 @@ func TestMaskedQuality(t *testing.T) {
 			!m.LiveIsValidation || strings.Contains(o.BlindSpots[0], notCompared) == c.compared {
 			t.Errorf("%s: %v", name, o)
 		}
+	}
+}
+
+func TestARunWithoutAScorecardHasItsBaseline(t *testing.T) {
+	w := newWorld()
+	protect(w.job, masked)
+	w.maskedRelease(850_000, day)
+	w.maskedRun("abd", 667_000, 900)
+	metric, base, _ := metricfmt.StandingOfModel(w.assess().Overview.Models[0]).Headline.Cells()
+	if metric != "AUC 0.667" || base != "0.500" {
+		t.Errorf("%s, baseline %q", metric, base)
 	}
 }

@@ -93,7 +93,7 @@ func (a *assessor) modelViews() map[string]*modelView {
 		v.Job, v.job = r.Job, s.Jobs[r.Job]
 		if r.Recalled == 0 {
 			v.release, v.Release, v.Canary = r, r.Version, r.IsCanary()
-			v.ReleasedMs, v.Promised = a.Dates.releaseTime(r), validationMetric(r)
+			v.ReleasedMs, v.Promised = a.Dates.ReleaseTime(r), validationMetric(r)
 			v.Standing = s.Standing(r)
 		}
 	}
@@ -225,7 +225,7 @@ func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.Rele
 		}
 		if r.Withheld() == "" {
 			points = append(points,
-				&choirv1.ReleasePoint{Version: r.Version, TimeMs: a.Dates.releaseTime(r),
+				&choirv1.ReleasePoint{Version: r.Version, TimeMs: a.Dates.ReleaseTime(r),
 					Promised: validationMetric(r)})
 		}
 	}

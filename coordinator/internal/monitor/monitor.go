@@ -84,6 +84,8 @@ type assessor struct {
 	findings  []*finding
 	views     map[string]*modelView // by model name
 	protected map[release]bool      // cached results of isProtected
+
+	stalledByPins []string // job names
 }
 
 // Assess computes the overview that choir status shows. It modifies the nodes' health reports
@@ -111,6 +113,7 @@ func Assess(facts Facts) *Report {
 	for _, name := range a.State.ListedJobs() {
 		a.checkJob(a.State.Jobs[name])
 	}
+	a.addStalePins()
 	a.mergeSymptoms()
 	slices.SortStableFunc(a.findings,
 		func(x, y *finding) int { return overview.Compare(x.Concern, y.Concern) })

@@ -192,7 +192,7 @@ func (a *assessor) checkRollout(n Node, notRejectedByAll map[string]bool, found 
 				continue
 			}
 		}
-		if missed.Version == 0 || a.since(a.Dates.releaseTime(missed)) > blockedTimeout {
+		if missed.Version == 0 || a.since(a.Dates.ReleaseTime(missed)) > blockedTimeout {
 			found.add(n, one)
 		}
 	}

@@ -53,8 +53,8 @@ type release struct {
 	version uint64
 }
 
-// releaseTime returns the time when a release was made, or 0 if it is unknown.
-func (d Dates) releaseTime(r state.Release) int64 {
+// ReleaseTime returns the time when a release was made, or 0 if it is unknown.
+func (d Dates) ReleaseTime(r state.Release) int64 {
 	// Use r.Time unless the release is a rollback (r.From is not 0). For a rollback, r.Time is the
 	// time of the original release, so the rollback's own time must come from the audit log.
 	if r.From == 0 && r.Time > 0 {

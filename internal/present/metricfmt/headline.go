@@ -181,3 +181,6 @@ func (h *Headline) String() string {
 	}
 	return text
 }
+
+// LacksRows reports whether the result rests on so few rows that it calls for a warning.
+func (h *Headline) LacksRows() bool { return h.Verdict == scorecard.TooFewRows && h.fix != "" }

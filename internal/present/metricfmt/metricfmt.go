@@ -152,3 +152,7 @@ func Miscalibrated(ratio float64) string {
 		"\"clip\" or \"clipping: plain\", remove that setting. Otherwise, use more rows, a larger "+
 		"epsilon, or a narrower range for a numeric label", format.Metric(ratio))
 }
+
+// SyntheticNote explains the metrics of a private job that has no public validation set.
+const SyntheticNote = "metrics on synthetic rows show how close a variant is to float32, not how " +
+	"good the model is"

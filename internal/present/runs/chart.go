@@ -7,13 +7,13 @@ import (
 )
 
 // Chart plots the metric and, as a second line if it is known, the baseline. The runs are oldest
-// first. It omits unreleased trials, whose settings the job did not adopt, and the runs before a
-// change of metric. It returns false if there is nothing to plot.
+// first. It omits unreleased trials, whose settings the job did not adopt, results on too few
+// rows, and the runs before a change of metric. It returns false if there is nothing to plot.
 func Chart(all []Run) (c plot.Chart, ok bool) {
 	var metric string
 	for _, r := range all {
 		h, x := r.Result, float64(r.Number)
-		if h == nil || r.Trial && r.Release == 0 {
+		if h == nil || h.LacksRows() || r.Trial && r.Release == 0 {
 			continue
 		}
 		if !ok || h.Metric != metric {

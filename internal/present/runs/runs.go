@@ -83,6 +83,8 @@ func withoutOutcome(why *reasons.Reason) *reasons.Reason {
 // Cells holds the texts of a run's row. An empty text means unknown or none.
 type Cells struct {
 	Time, Duration, Rounds, Parties, Metric, Baseline, Outcome, Release, Reason string
+	// Caveat says why Metric is unreliable.
+	Caveat string
 }
 
 // Cells formats the run for a table. The time is in UTC.
@@ -98,6 +100,9 @@ func (r Run) Cells() Cells {
 	}
 	if r.Result != nil {
 		c.Metric, c.Baseline, _ = r.Result.Cells()
+		if r.Result.LacksRows() {
+			c.Caveat = "too few rows"
+		}
 	}
 	return c
 }

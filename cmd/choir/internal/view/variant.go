@@ -48,10 +48,6 @@ type Variant struct {
 	Synthetic bool `json:"made_up,omitempty"`
 }
 
-// SyntheticNote explains the metrics of a private job that has no public validation set.
-const SyntheticNote = "metrics on synthetic rows show how close a variant is to float32, not how " +
-	"good the model is"
-
 // Variants converts the variants in a coordinator's response to their output form.
 func Variants(variants []*choirv1.Variant) (views []Variant) {
 	for _, x := range variants {

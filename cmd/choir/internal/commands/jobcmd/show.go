@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
@@ -14,6 +15,7 @@ import (
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/runs"
 	"choir.example/internal/present/timing"
+	"choir.example/internal/reasons"
 	"choir.example/internal/rpc/jobwatch"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
@@ -94,13 +96,17 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 func (c *showCommand) print(out io.Writer, v *jobView, s *choirv1.JobStatus) error {
+	withRounds := c.showsRounds() || v.Runs == nil // older coordinators send no runs
+	reason := v.Reason
+	if !withRounds {
+		reason = withoutPooledMetrics(reason, v.why)
+	}
 	fmt.Fprintf(out, "%s: %s, last trained in round %d%s%s\n", v.Name, v.State, v.Round,
-		parenthesized(v.Reason), v.releaseText())
+		parenthesized(reason), v.releaseText())
 	if err := v.printRuns(out); err != nil {
 		return err
 	}
 	var timings []string
-	withRounds := c.showsRounds() || v.Runs == nil // older coordinators send no runs
 	if withRounds {
 		timings = timing.Lines(s)
 	}
@@ -151,6 +157,21 @@ func (c *showCommand) print(out io.Writer, v *jobView, s *choirv1.JobStatus) err
 	return v.printRounds(out)
 }
 
+// withoutPooledMetrics removes the comparison with the served model from the text of a reason. Its
+// pooled metrics differ from the metric within nodes in the table of runs.
+func withoutPooledMetrics(text string, why *reasons.Reason) string {
+	if !why.Has(reasons.NotBetter) {
+		return text
+	}
+	if why.Is(reasons.NotReleased) {
+		return strings.Replace(text, why.String(), "the previous release stays in use", 1)
+	}
+	for _, part := range why.Args {
+		text = withoutPooledMetrics(text, part)
+	}
+	return text
+}
+
 // termsOf reconstructs a job's terms from the audit records in the job's status. It returns nil if
 // the coordinator is too old to send those records.
 func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
@@ -174,8 +195,8 @@ func (v *jobView) printRuns(out io.Writer) error {
 		if r.Trial {
 			name += " (trial)"
 		}
-		tab.Add(name, c.Time, c.Rounds, c.Parties, c.Metric, c.Baseline, c.Outcome, c.Release,
-			string(format.ShowBidi([]byte(c.Reason))))
+		tab.Add(name, c.Time, c.Rounds, c.Parties, c.Metric+parenthesized(c.Caveat), c.Baseline,
+			c.Outcome, c.Release, string(format.ShowBidi([]byte(c.Reason))))
 	}
 	fmt.Fprintln(out)
 	err := tab.Print(out, "")

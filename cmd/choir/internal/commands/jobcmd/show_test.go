@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/present/runs"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -28,6 +31,37 @@ func TestRunsReplaceRoundsUnlessTheCoordinatorIsOlder(t *testing.T) {
 		}
 		if got := latestRunText(s); got != c.listed {
 			t.Errorf("job list says %q, want %q", got, c.listed)
+		}
+	}
+}
+
+func TestResultsOnTooFewRowsAreMarkedAndNotPlotted(t *testing.T) {
+	for why, want := range map[*reasons.Reason]bool{
+		reasons.New(reasons.TooFewEvaluated, "2 rows", 10): true,
+		reasons.New(reasons.TooFewPeriods, 5):              false,
+	} {
+		standing := &choirv1.Standing{Scorecard: &choirv1.Scorecard{Metric: "auc", Model: 318_000}}
+		standing.Reason, standing.Cause = reasonpb.Encode(why)
+		v := newJobView(&choirv1.JobStatus{Runs: []*choirv1.RunStatus{{Standing: standing}}})
+		var out strings.Builder
+		err := v.printRuns(&out)
+		_, plotted := runs.Chart(v.Runs)
+		marked := strings.Contains(out.String(), "AUC 0.318 (too few rows)")
+		if err != nil || plotted == want || marked != want {
+			t.Errorf("%s: plotted %v, %v\n%s", why, plotted, err, &out)
+		}
+	}
+}
+
+func TestPooledMetricsAppearOnlyWithRounds(t *testing.T) {
+	s := &choirv1.JobStatus{Runs: []*choirv1.RunStatus{{Number: 2, Outcome: "lost"}}}
+	s.Reason, s.Cause = reasonpb.Encode(reasons.Join(reasons.New(reasons.NotReleased,
+		reasons.New(reasons.NotBetter, "AUC", "0.811", "0.799")), reasons.Plain("next run at noon")))
+	for rounds, want := range map[bool]string{false: "stays in use; next run", true: "0.799"} {
+		var out strings.Builder
+		err := (&showCommand{Rounds: rounds}).print(&out, new(newJobView(s)), s)
+		if err != nil || !strings.Contains(out.String(), want) {
+			t.Errorf("job show lacks %s: %v\n%s", want, err, &out)
 		}
 	}
 }

@@ -104,7 +104,7 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 		fmt.Fprintf(t.Out, "%s: %s\n", gate.AgreementTitle, strings.Join(agreements, ", "))
 	}
 	if r.Variants[0].Synthetic {
-		_, err = fmt.Fprintln(t.Out, view.SyntheticNote)
+		_, err = fmt.Fprintln(t.Out, metricfmt.SyntheticNote)
 		return err
 	}
 	if others := r.Variants[0].Metrics.Others(); others != "" {

@@ -46,7 +46,7 @@ type modelView struct {
 	Due         uint32        `json:"due"`
 	Curve       []pointView   `json:"curve"`
 	Releases    []releaseView `json:"releases"`
-	// LiveBaselines holds a basket recommender's baselines on the cases of the live metric.
+	// LiveBaselines holds the baselines of a live metric that has no scorecard.
 	LiveBaselines metricfmt.Quality `json:"live_baselines,omitzero"`
 	// LiveIsValidation is true if Live is a masked job's validation metric from its last run.
 	LiveIsValidation bool `json:"live_is_validation,omitempty"`
