@@ -161,9 +161,13 @@ func TestRestoreOfPrivateRowsAlertsUntilOrdersAreChecked(t *testing.T) {
 		m.backUpBetweenErasures(n1)
 		n1.stop()
 		n2 := m.machine("n2")
+		m.on(m.machine("n3"), false, "you erased on n1", "data restore ./rows --trust-log --from n9")
 		m.on(n2, true, "cannot be checked yet", "data restore ./rows")
 		m.on(n2, true, "takeover from n1 is not recorded", "data show --owner dan")
 		m.on(n2, true, "the alert stays", "node erasures --confirm-restore")
+		m.command("node succeed --trust-log --config ./n2.yaml") // refused while n1 is a member
+		m.on(n2, true, "the alert stays", "node erasures --confirm-restore")
+		m.wantRestoreAlert(n2, "revoke the old node")
 		m.choir("cluster revoke n1 --yes")
 		m.on(n2, true, "", "node succeed --trust-log")
 		m.wantRestoreAlert(n2, "order 2;")

@@ -15,7 +15,7 @@ import (
 const (
 	ordersPending = "pending" // no coordinator has replied yet
 	ordersUnknown = "unknown" // the coordinators are too old, or have not recorded the succession
-	ordersHeld    = "held"    // the owner has not asked to take over the old node's privacy ledger
+	ordersHeld    = "held"    // this node has not taken over the old node's privacy ledger
 	ordersChecked = "checked"
 )
 
@@ -59,7 +59,8 @@ func (r *Report) Steps() (all []Step) {
 	add(r.OrdersCheck == ordersPending, "officers' erasure orders have not been checked yet",
 		"start the node, and let it reach a coordinator")
 	add(r.OrdersCheck == ordersHeld, "officers' erasure orders cannot be checked yet",
-		"take over the old node's privacy ledger; see choir node succeed --help")
+		"have an operator revoke the old node, and take over its privacy ledger; see choir node "+
+			"succeed --help")
 	add(r.OrdersCheck == ordersUnknown && r.Unconfirmed != nil,
 		"the coordinators cannot list the old node's erasure orders",
 		"ask an officer to issue its later orders for this node")

@@ -11,6 +11,7 @@ import (
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/orders"
 	"choir.example/node/internal/tableoffers"
+	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -62,7 +63,8 @@ func (v Reviewer) Review(
 // checkOrders reports whether the log shows that all inherited orders are answered.
 func (v Reviewer) checkOrders(ctx context.Context, r *record) bool {
 	// The log passes orders on only once it has the succession.
-	if v.ledger.Settle(ctx, v.Claim) != nil {
+	blocked, err := v.claimSuccession(ctx)
+	if err != nil {
 		return false
 	}
 	reply, err := v.Orders.AskInherited(ctx)
@@ -82,12 +84,24 @@ func (v Reviewer) checkOrders(ctx context.Context, r *record) bool {
 	case slices.ContainsFunc(reply.Predecessors, isOrigin):
 		r.OrdersCheck = ordersChecked
 	case r.OrdersCheck == ordersChecked:
-	case slices.ContainsFunc(v.ledger.Read().Succession.Holds, unclaimed):
+	case blocked || slices.ContainsFunc(v.ledger.Read().Succession.Holds, unclaimed):
 		r.OrdersCheck = ordersHeld
 	default:
 		r.OrdersCheck = ordersUnknown
 	}
 	return err == nil && r.OrdersCheck == ordersChecked && len(reply.Inherited) == 0
+}
+
+// claimSuccession sends the pending claims. It reports whether the coordinators know the old node
+// but cannot record its succession yet, usually because that node is not revoked.
+func (v Reviewer) claimSuccession(ctx context.Context) (blocked bool, err error) {
+	claim := func(ctx context.Context, req *choirv1.SucceedRequest) (*choirv1.SucceedReply, error) {
+		reply, err := v.Claim(ctx, req)
+		blocked = blocked || status.Code(err) == codes.FailedPrecondition
+		return reply, err
+	}
+	err = v.ledger.Settle(ctx, claim)
+	return blocked, err
 }
 
 // checkJobs reports whether r.JobsNeed is up to date.

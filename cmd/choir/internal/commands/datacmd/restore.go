@@ -41,7 +41,8 @@ Example: choir data restore --identity key.txt n1.backup`
 // Run restores tables from a backup, and reports what the backup lacks.
 func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	result := map[string]any{}
-	if err := c.restore(ctx, t, result); err != nil {
+	restored, err := c.restore(ctx, t, result)
+	if !restored {
 		return err
 	}
 	if report, err := c.ReviewRestore(ctx, t, false); err != nil {
@@ -52,47 +53,48 @@ func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintln(t.Err, strings.Join(report.Lines(), "\n"))
 		view.PrintRestoreSteps(t.Err, report)
 	}
-	if c.JSON() {
+	if err == nil && c.JSON() {
 		return cli.PrintJSON(t.Out, result)
 	}
-	return nil
+	return err
 }
 
-// restore restores the tables and the ledger. It prints them, or adds them to the JSON result.
+// restore restores the tables and the ledger. It prints them, or adds them to the JSON result. The
+// tables can be restored even if it returns an error.
 func (c *restoreCommand) restore(
 	ctx context.Context, t *cli.Terminal, result map[string]any,
-) (err error) {
+) (restored bool, err error) {
 	claim, err := c.Claim()
 	if err != nil {
-		return err
+		return false, err
 	}
 	file, size, unlock, err := backupfile.Open(t, c.File, "create a backup with choir data backup",
 		c.Identity,
 		c.Passphrase)
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer file.Close()
 	h, done, err := c.OpenData(ctx, t)
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	b, err := h.Budget()
 	if err != nil {
-		return err
+		return false, err
 	}
 	meter := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
 	_, err = h.WithTable(c.Table).Restore(ctx, cli.WithProgress(file, size, meter),
 		unlock, size)
 	meter.Finish()
 	if err != nil {
-		return backupfile.WithHint(err)
+		return false, backupfile.WithHint(err)
 	}
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	spent, err := b.Succeed(ctx, claim)
 	if err != nil && c.Given() {
-		return usererr.WithHint(err,
+		return true, usererr.WithHint(err,
 			"the rows were restored, but their privacy budget counts as fully spent; to recover the "+
 				"unspent budget, run choir node succeed")
 	} else if err != nil {
@@ -101,11 +103,11 @@ func (c *restoreCommand) restore(
 	}
 	if !c.JSON() {
 		defer view.PrintBudget(t.Err, spent)
-		return printData(ctx, t, c.OutputFlag, h, c.Table)
+		return true, printData(ctx, t, c.OutputFlag, h, c.Table)
 	}
 	if spent != nil {
 		result["spent"] = spent
 	}
 	result["tables"], result["imports"], err = listData(ctx, h, c.Table)
-	return err
+	return true, err
 }
