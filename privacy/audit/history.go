@@ -140,6 +140,9 @@ func (h *history) apply(r Record) error {
 			"release record",
 			a.Version, a.Model, r.Kind())
 	}
+	if err := h.checkAfterReplacement(r); err != nil {
+		return err
+	}
 	if err := h.checkPerson(r); err != nil {
 		return err
 	}

@@ -110,6 +110,21 @@ func (h *history) replaceKey(r *KeyReplaced) error {
 	return nil
 }
 
+// checkAfterReplacement requires that a move's succession follows its KeyReplaced record. Otherwise
+// the successor would have the old node's place, but not its spent budget or its erasure orders.
+func (h *history) checkAfterReplacement(r Record) error {
+	k, ok := h.previous.(*KeyReplaced)
+	if !ok {
+		return nil
+	}
+	want := Succession{Node: k.Node, From: k.From, Basis: BasisFinal}
+	if s, ok := r.(*Succeeded); !ok || s.Succession != want {
+		return fmt.Errorf("node %s replaces the key of %s, but their succession does not follow",
+			k.Node, k.From)
+	}
+	return nil
+}
+
 // followMoves puts successors in the place of their predecessors. Call it between rounds.
 func (j *jobHistory) followMoves(moves []*KeyReplaced) {
 	for _, r := range moves {

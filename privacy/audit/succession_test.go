@@ -58,7 +58,9 @@ func TestVerifierChecksSuccessions(t *testing.T) {
 		{"twice", []Record{final(0, "n", "n"), destroyed(0), destroyed(0)}},
 		{"<nil>", []Record{replaced(9), final(0, "n", "n")}},
 		{"has not signed the key", []Record{replaced(8)}},
-		{"is revoked", []Record{replaced(9), replaced(9)}},
+		{"succession does not follow", []Record{replaced(9), by(BasisUnspent, "n", "m")}},
+		{"succession does not follow", []Record{replaced(9), &NodeRevoked{"n"}}},
+		{"is revoked", []Record{replaced(9), final(0, "n", "n"), replaced(9)}},
 		{"is revoked", []Record{&NodeRevoked{"m"}, replaced(9)}},
 		{"Basis field is unknown", []Record{by("hearsay", "n", "m")}},
 	} {
