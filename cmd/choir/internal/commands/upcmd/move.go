@@ -198,7 +198,9 @@ func (c *MoveCommand) write(
 }
 
 func (c *MoveCommand) printInstructions(t *cli.Terminal, m *node.Move, lock seal.Lock) error {
-	facts := map[string]any{"node": m.From, "successor": m.To, "file": c.Out, "regroup": []string{}}
+	// Only choir join learns whether the successor has kept its place in the masked jobs.
+	facts := map[string]any{"node": m.From, "successor": m.To, "file": c.Out, "regroup": []string{},
+		"masked_jobs": append([]string{}, m.Regroup...)}
 	if m.TrustLog && len(m.Regroup) > 0 {
 		facts["regroup"] = m.Regroup
 	}
