@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -125,6 +126,28 @@ func (f *troubledFleet) addJob(t *testing.T, name string, release uint64) {
 			Budget: budget[:], Privacy: `{"protect":"example","epsilon":3,"delta":1e-5}`},
 		&audit.RoundOpened{Job: name, Round: 1, Cohort: f.names},
 		&audit.Incident{Job: name, Round: 1, Node: f.names[0], Reason: audit.ReasonShape})
+}
+
+// addYearOfRuns gives a job 365 daily runs. The first ones made its releases, and the others failed
+// with a long reason, which makes the tallest rows.
+func (f *troubledFleet) addYearOfRuns(t *testing.T, job string) {
+	var history []map[string]any
+	for number := 1; number <= 365; number++ {
+		run := map[string]any{"Number": number, "Trained": 200, "Parties": len(f.names),
+			"Time": fleetTime.AddDate(0, 0, number-366).UnixMilli(), "Outcome": state.RunFailed,
+			"Why": map[string]string{"Text": strings.Repeat("too few nodes sent an update; ", 15)}}
+		if number <= len(f.state.Releases[job]) {
+			run["Outcome"], run["Release"], run["Why"] = state.RunReleased, number, nil
+		}
+		history = append(history, run)
+	}
+	encoded, err := json.Marshal(history)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := json.Unmarshal(encoded, &f.state.Jobs[job].History); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (f *troubledFleet) State(context.Context) (*state.State, error) { return f.state, nil }

@@ -54,21 +54,28 @@ func TestPagesFitATelephone(t *testing.T) {
 	}
 }
 
-// Pages do not grow with the number of nodes or alerts, even with names of the maximum length.
+// Pages do not grow with the number of nodes, alerts or runs, even with names of maximum length.
 func TestPagesOfALargeFleetAreShort(t *testing.T) {
 	tier.Programs.Require(t)
 	b, f := openTab(t), newTroubledFleet(t, 5000)
 	f.overview.Concerns = slices.Repeat(f.overview.Concerns, 100)
+	job := f.overview.Models[0].Job
+	f.addYearOfRuns(t, job)
 	site := f.serve(t)
 	for _, p := range []struct {
 		path  string
 		width int64
+		text  string
 	}{
-		{"/nodes", 1280}, {"/nodes", 390}, {"/", 1280}, {"/officer", 1280}, {"/records", 1280},
-		{"/jobs/" + f.overview.Models[0].Model, 1280},
+		{"/nodes", 1280, f.names[0]}, {"/nodes", 390, f.names[0]},
+		{"/jobs/" + job, 1280, "Run 365"}, {"/jobs/" + job, 390, "Run 365"},
+		{"/", 1280, "AUC has fallen"}, {"/officer", 1280, job}, {"/records", 1280, "round opened"},
 	} {
 		b.do(chromedp.Navigate(site + p.path))
 		b.shape(look{scheme: "light", width: p.width})
+		if !strings.Contains(loaded[string](b, `document.body.textContent`), p.text) {
+			t.Errorf("%v lacks its text", p)
+		}
 		height := loaded[int](b, `document.documentElement.scrollHeight`)
 		size := loaded[int](b, `performance.getEntriesByType("navigation")[0].decodedBodySize`)
 		t.Logf("%v: %d pixels tall, %d bytes", p, height, size)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/present/runs"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
@@ -314,5 +315,41 @@ func TestMembershipStalePinsRaiseOneSteadyAlert(t *testing.T) {
 		c.write("peers", "%s", n1.fingerprint+n2.fingerprint+n4.fingerprint)
 		time.Sleep(2 * chainEvery)
 		c.wantAlert("")
+	})
+}
+
+// With four parties, each still has enough pinned peers, so the restored one takes part at once.
+func TestMembershipStalePinsDoNotStopALargerSet(t *testing.T) {
+	tier.Long.Require(t)
+	withChain(t, 4, func(c *chain) {
+		n1, n2, n3, n4 := c.parties["n1"], c.parties["n2"], c.parties["n3"], c.parties["n4"]
+		c.write("peers", "%s", n1.fingerprint+n2.fingerprint+n3.fingerprint+n4.fingerprint)
+		for _, s := range shops(n1, n2, n3) {
+			c.write(s.name+".yaml", "name: %[1]s\ndir: %[1]s\npolicy: {peers: peers}\n", s.name)
+			c.fill(s)
+		}
+		c.on(n4, true, "", "data backup ./backup")
+		c.leave("n4")
+		c.on(c.machine("n5"), true, "", "data restore ./backup")
+		time.Sleep(chainEvery)
+		c.regroup(true, 3)
+		c.wantRuns("n1 n2 n3 n5", "baskets") // the same rows give the same model
+	})
+}
+
+func TestRunsOfMaskedJobsAndRecommendersHaveMetricsAndCharts(t *testing.T) {
+	tier.Long.Require(t)
+	withChain(t, 3, func(c *chain) {
+		time.Sleep(2 * chainEvery)
+		for _, job := range chainJobs {
+			var shown struct{ Runs []runs.Run }
+			c.must(json.Unmarshal([]byte(c.choir("job show %s -o json", job)), &shown))
+			for _, r := range shown.Runs {
+				if r.Result == nil || r.Parties != 3 {
+					c.failf(ruleWorks, "run %d lacks its result:\n%s", r.Number, c.choir("job show %s", job))
+				}
+			}
+			c.says(c.console("/jobs/"+job), "Run 3", ">the run's model</text>", ">baseline</text>")
+		}
 	})
 }
