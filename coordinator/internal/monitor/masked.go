@@ -39,6 +39,15 @@ func (a *assessor) checkMasked(v *modelView) {
 		return
 	}
 	round, e := lastEvaluation(j, v.release)
+	// A round that makes a release drops the sums that hold a recommender's baselines. Only that
+	// release keeps them.
+	if own := v.release.Variants[0].Evaluation; v.release.IsBaskets() && e.Sums == nil {
+		t := v.release.Task()
+		if own.Examples != e.Examples || !slices.Equal(own.Figures(t), e.Figures(t)) {
+			return
+		}
+		e = own
+	}
 	now, known := validationOf(v.release, e)
 	if !known {
 		return
@@ -76,12 +85,19 @@ func (a *assessor) checkMasked(v *modelView) {
 	}
 }
 
-// lastEvaluation returns the number of the job's last round that evaluated a release's model, and
-// the result. The result is empty if there is no such round.
+// lastEvaluation returns the number of the job's last evaluation round, and its result for a
+// release's model. The result is empty if that round did not evaluate the model, as after a
+// rollback.
 func lastEvaluation(j *state.Job, served state.Release) (uint64, state.Evaluation) {
 	for _, r := range slices.Backward(j.Rounds) {
+		if r.Phase != state.PhaseClosed || len(r.Candidates) == 0 {
+			continue
+		}
 		at := slices.Index(r.Candidates, served.Variants[0].Blob)
-		if r.Phase == state.PhaseClosed && at >= 0 && r.Evaluation[at].Examples > 0 {
+		if at < 0 {
+			break
+		}
+		if r.Evaluation[at].Examples > 0 {
 			return r.Number, r.Evaluation[at]
 		}
 	}

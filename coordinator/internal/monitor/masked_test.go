@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/basket"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/privacy/audit"
@@ -82,5 +83,29 @@ func TestARunWithoutAScorecardHasItsBaseline(t *testing.T) {
 	metric, base, _ := metricfmt.StandingOfModel(w.assess().Overview.Models[0]).Headline.Cells()
 	if metric != "AUC 0.667" || base != "0.500" {
 		t.Errorf("%s, baseline %q", metric, base)
+	}
+}
+
+func TestARollbackShowsNoResultOfAnEarlierRun(t *testing.T) {
+	w := newWorld()
+	protect(w.job, masked)
+	w.maskedRelease(850_000, 2*day)
+	first, _ := w.State.Newest("buy")
+	w.maskedRun("abc", 830_000, 900)
+	w.maskedRelease(860_000, day)
+	w.release("daily", 0).Variants = first.Variants
+	if m := w.assess().Overview.Models[0]; m.Live != nil {
+		t.Errorf("the last run did not evaluate this model: %v", m.Live)
+	}
+}
+
+func TestARecommenderShowsNoRunWhoseBaselinesWereDropped(t *testing.T) {
+	w := newWorld()
+	protect(w.job, masked)
+	w.maskedRelease(850_000, day)
+	w.State.Releases["buy"][2].Label = basket.Kind
+	w.maskedRun("abc", 830_000, 900) // it has no sums
+	if m := w.assess().Overview.Models[0]; m.Live != nil {
+		t.Errorf("metric %v, baselines %v", m.Live, m.LiveBaselines)
 	}
 }
