@@ -159,11 +159,17 @@ func protections(
 
 // openOrders returns one page of the erasure and recall orders that some nodes have not carried
 // out. It lists the newest first, because an order that a node has rejected stays in the list
-// permanently. Such old orders could otherwise fill the first page.
+// permanently. Such old orders could otherwise fill the first page. A recall does not wait for
+// former members, because an officer can neither reach nor close them.
 func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	var open audit.Orders
 	for _, o := range slices.Backward(s.Orders) {
-		awaited := func(node string) bool { return o.Answers[node].Outcome != audit.OutcomeUnverified }
+		awaited := func(node string) bool {
+			if o.Order.Action == audit.OrderRecall {
+				return !s.Member(node).Revoked
+			}
+			return o.Answers[node].Outcome != audit.OutcomeUnverified
+		}
 		if slices.ContainsFunc(o.Outstanding(), awaited) {
 			open = append(open, o)
 		}

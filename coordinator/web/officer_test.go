@@ -101,6 +101,10 @@ func TestOfficerSeesOpenOrders(t *testing.T) {
 	want(t, body, ">n1 (no response yet), n2 (refused by the node owner)<", "recall release 1 of shop",
 		"1 of 3", ">n2 (no response yet), n3 (no longer a member)<")
 	never(t, body, "Order 1<", "<script>")
+
+	s.state.Orders = s.state.Orders.Confirmed(&audit.OrdersConfirmed{
+		Confirmations: []audit.Confirmation{{Node: "n2", Order: 3, Outcome: audit.OutcomeDone}}})
+	never(t, page(t, s, "/officer"), "recall release") // only the former member is left
 }
 
 func TestOfficerSeesWhyAnErasureIsPartial(t *testing.T) {

@@ -113,9 +113,14 @@ func (ms Moves) ended(node, outcome string) Moves {
 	return ms
 }
 
-// addTo makes an erasure order wait for each unfinished move from or to one of its nodes.
+// addTo makes an erasure order wait for each unfinished move from or to one of its nodes. It
+// completes a recall on the machines that have destroyed their models.
 func (ms Moves) addTo(o OrderState) OrderState {
 	for _, m := range ms {
+		if o.Order.Action == OrderRecall && m.Outcome == OutcomeDone && o.isOutstanding(m.Node) {
+			done := Answer{Outcome: OutcomeDone, TimeMS: o.Order.TimeMS, Count: maxAnswers}
+			o = o.withAnswer(m.Node, done)
+		}
 		named := o.Order.Erases() && (o.Order.IsFor(m.Node) || o.Order.IsFor(m.Successor))
 		if a := o.Answers[m.Node]; named && m.Outcome != OutcomeDone && a.Outcome == "" {
 			a.Outcome = m.Outcome

@@ -16,6 +16,8 @@ func TestOrdersOfFormerNodes(t *testing.T) {
 	}
 	ab, finish := move("a", "b"), step{&RowsDestroyed{Node: "a"}}
 	closing := &Order{Number: 2, Action: OrderClose, Nodes: []string{"a"}}
+	enrol := step{&Enrolled{Node: "a"}, &Enrolled{Node: "b"}}
+	recall := step{&Order{Number: 1, Action: OrderRecall}}
 	done := step{&OrdersConfirmed{[]Confirmation{{Node: "a", Order: 1, Outcome: OutcomeDone}}}}
 	for _, c := range []struct {
 		name, want string
@@ -36,6 +38,8 @@ func TestOrdersOfFormerNodes(t *testing.T) {
 		{"lost successor", "b:moved c:", []step{ab, move("a", "c"), finish, erase("c")}},
 		{"trainer", "a:partial b:",
 			[]step{ab, erase("b"), {&RowsDestroyed{Node: "a", TrainerData: true}}}},
+		{"recall after a move", "a: b:", []step{enrol, ab, recall}},
+		{"recall after a finished move", "b:", []step{enrol, ab, finish, recall}},
 		{"closed later", "a:unverified b:", []step{ab, erase("b"), {closing}}},
 		{"closed earlier", "a:unverified b:", []step{ab, {closing}, erase("b")}},
 		{"closed and found", "b:", []step{ab, erase("b"), {closing}, finish}},
