@@ -88,13 +88,18 @@ func (m Membership) Obstacle() string {
 	case len(m.Replaced) > 0:
 		return "run " + revokeCommand(m.Replaced) + ", so that restored rows count only once; " + then
 	case m.spare < 0:
-		return "too few parties are left, so regrouping alone cannot help: " + invite(-m.spare) + then
+		return "too few parties are left, so regrouping alone cannot help: " + invite(-m.spare) +
+			"; " + then
 	case m.noSet != "":
 		return m.noSet + "; " + FixForNoSet + "; " + then
 	case len(m.Absent) > 0:
-		start := "start " + firstNames(m.Absent) + " (if running, see choir node status there)"
-		revoke := "if permanently gone and not moving, run " + revokeCommand(m.Absent) + "; " +
-			invite(len(m.Absent)-m.spare) + then
+		start := "start " + firstNames(m.Absent) + " (if running, see choir node status there; if " +
+			"moving, run choir join on the new machine)"
+		revoke := "if permanently gone, run " + revokeCommand(m.Absent)
+		if lacking := len(m.Absent) - m.spare; lacking > 0 {
+			revoke += " and " + invite(lacking)
+		}
+		revoke += "; " + then
 		if m.OnlyOffline() {
 			revoke += ". To go ahead without them, add --even-if-offline"
 		}
@@ -116,13 +121,10 @@ func revokeCommand(nodes []string) string {
 	return "choir cluster revoke NODE for " + firstNames(nodes)
 }
 
-// invite returns the step that adds n parties, or "" if n is not positive.
+// invite returns the step that adds n parties.
 func invite(n int) string {
-	switch {
-	case n < 1:
-		return ""
-	case n == 1:
-		return "invite another party; "
+	if n == 1 {
+		return "invite another party"
 	}
-	return fmt.Sprintf("invite %d more parties; ", n)
+	return fmt.Sprintf("invite %d more parties", n)
 }

@@ -99,14 +99,16 @@ func (n Outstanding) String() string {
 	switch {
 	case n.Revoked && n.Outcome == "":
 		why = "no longer a member"
+	case n.Revoked && n.Outcome == audit.OutcomeInherited:
+		why = "no longer a member, and may still hold the rows that it took over"
 	case n.Revoked: // it will confirm nothing more
 	case n.IsPending():
 		why = fmt.Sprintf("repeated as order %d, which awaits confirmation", n.RepeatedAs)
 	case n.RepeatedAs > 0 && n.Outcome == audit.OutcomeInherited:
 		why = fmt.Sprintf("repeated as order %d; see that order", n.RepeatedAs)
 	case n.MovedIn:
-		why = "took over the rows in a move; it confirms by itself if choir node erasures lists the " +
-			"order there, and otherwise needs choir privacy erase --again"
+		why = "took over the rows in a move; it confirms by itself five minutes after choir node " +
+			"erasures stops listing the order there, and otherwise needs choir privacy erase --again"
 	}
 	return fmt.Sprintf("%s (%s)", n.Node, why)
 }

@@ -8,7 +8,7 @@ import (
 
 // commandInText matches a command, and the punctuation or word with which its sentence continues.
 var commandInText = regexp.MustCompile(
-	`\b(choir (?:audit|cluster|data|job|model|node|privacy|status|token)\b.*?)` +
+	`\b(choir (?:audit|cluster|data|job|join|model|node|privacy|status|token)\b.*?)` +
 		`($|[,;:.](?: |$)|\)| \(| (?:after|again|and|as|at|before|explains|first|for|from|if|in|` +
 		`lists|on|once|or|says|shows|so|then|there|to|too|when|which|with|without)(?:[ ,;.)]|$))`)
 

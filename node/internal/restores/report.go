@@ -55,7 +55,7 @@ func (r *Report) Steps() (all []Step) {
 			oversight.AskToRepeat(r.Orders))
 	}
 	add(len(r.RepeatedAs) > 0, oversight.DescribeRepeats(r.RepeatedAs),
-		"keep the node running until the delay is over, which choir node erasures shows")
+		"keep the node running; it confirms five minutes after the delay that choir node erasures shows")
 	add(r.OrdersCheck == ordersPending, "officers' erasure orders have not been checked yet",
 		"start the node, and let it reach a coordinator")
 	add(r.OrdersCheck == ordersHeld, "officers' erasure orders cannot be checked yet",

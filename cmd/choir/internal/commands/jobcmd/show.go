@@ -28,7 +28,7 @@ type showCommand struct {
 	cli.OutputFlag
 	Name   string  `arg:"" help:"The job's name." identifier:""`
 	Runs   *uint32 `help:"Show the last N runs; 0 shows all stored runs, of which a job keeps 1,000. Default: 10 in a table, all in JSON." placeholder:"N"`
-	Rounds bool    `help:"Show rounds and timings instead of runs."`
+	Rounds bool    `help:"Show rounds and timings. Runs are then shown only with --runs."`
 	Last   *int    `help:"Like --rounds, but show the last N round attempts; 0 shows all stored attempts. A recurring job stores at least its last 512; earlier ones are in the audit log. Default: 100 in a table, all in JSON." placeholder:"N"`
 }
 
