@@ -309,11 +309,12 @@ func TestBackupWithoutALedgerCountsAsSpent(t *testing.T) {
 		m.write("old", "%s", &old)
 		n2 := m.machine("n2")
 		m.on(n2, true, "--trust-log --from NAME", "data restore ./old")
-		m.wantRestoreAlert(n2, "an unknown node", "cannot list the old node's erasure orders")
+		m.wantRestoreAlert(n2, "an unknown node", "erasure orders cannot be checked yet")
 		m.train(1, "", shops(n2))
 		m.on(n2, false, "name that node with --from", "node succeed --trust-log")
 		m.choir("cluster revoke n1 --yes")
 		m.on(n2, true, "", "node succeed --trust-log --from n1")
+		m.on(n2, true, "is settled", "node erasures --confirm-restore")
 		if got := m.status(n2).Spent; got.Epsilon < 1.99 || len(got.Standing.Holds) > 0 {
 			m.failf(ruleWorks, "n2 has %+v, want n1's 2", got)
 		}
