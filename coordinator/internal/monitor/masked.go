@@ -41,8 +41,8 @@ func (a *assessor) checkMasked(v *modelView) {
 	round, e := lastEvaluation(j, v.release)
 	// A round that makes a release drops the sums that hold a recommender's baselines. Only that
 	// release keeps them.
-	if own := v.release.Variants[0].Evaluation; v.release.IsBaskets() && e.Sums == nil {
-		t := v.release.Task()
+	if v.release.IsBaskets() && e.Sums == nil {
+		own, t := v.release.Variants[0].Evaluation, v.release.Task()
 		if own.Examples != e.Examples || !slices.Equal(own.Figures(t), e.Figures(t)) {
 			return
 		}
