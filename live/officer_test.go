@@ -41,7 +41,8 @@ func TestOfficersYear(t *testing.T) {
 		}},
 		{string(report), []string{
 			`rank offers`, `other days: 0\.000`,
-			`ticket 88\s+<td class="word">0 of 2<td>n1 \(no response yet\), n2 \(no longer a member\)`,
+			`ticket 88\s+<td class="word">0 of 2<td>n1 \(repeated as order 2, which awaits confirmation\)`,
+			`1 again\s+<td class="word">0 of 2<td>n1 \(no response yet\), n2 \(no longer a member\)`,
 			`recall release 1 of purchase: complaint 17\s+<td class="word">2 of 2<td>none`,
 			`node n2 left the federation with a signed withdrawal`,
 			`<h2 id="incidents">Incidents</h2>\s+<p>Nothing`,
