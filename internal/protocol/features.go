@@ -270,6 +270,8 @@ const (
 	Totals Feature = V6
 	// Routines adds the job keys at and keep_releases.
 	Routines Feature = V6
+	// LanguageModels adds labels of kind text, and the description of an adapter in model files.
+	LanguageModels Feature = V6
 
 	// Privacy
 	//
