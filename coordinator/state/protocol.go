@@ -449,6 +449,7 @@ func SchemaNeeds(schema []byte) uint32 {
 			protocol.TimeZones.NeededIf(c.Zone != nil),
 			protocol.Remarks.NeededIf(c.Remarks != nil),
 			protocol.EventLogs.NeededIf(c.Session != nil || c.Event != nil || c.Search != nil),
+			protocol.LanguageModels.NeededIf(c.Name == s.Label && c.Kind == schemas.Text),
 			protocol.TextEncoders.NeededIf(c.Keep != nil || c.Encoder != nil),
 		)
 		version = max(version, protocol.HistoryFeatures.NeededIf(c.Entity != nil),

@@ -116,6 +116,9 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 		l = lengthFor(b.Schema, d.Privacy)
 	}
 	d.inherit(b.Start)
+	if schemas.HasTextLabel(b.Schema) {
+		return d.completeForTexts()
+	}
 	if current && b.Start != nil && isImported(b.Start) {
 		d.Settings = fineTuningSettings(b.Schema, d.Settings)
 		return l

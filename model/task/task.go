@@ -1,5 +1,5 @@
 // Package task defines the prediction tasks: binary classification, multi-class classification,
-// regression and next-item recommendation. The kind of the schema's label selects the task. A
+// regression, next-item recommendation and texts. The kind of the schema's label selects the task. A
 // [Task] computes a model's metrics, decides whether a compressed variant passes the quality gate,
 // and converts model outputs to predictions:
 //
@@ -65,6 +65,7 @@ var tasks = map[schemas.Kind]taskKind{
 	schemas.Category: {multiclassTask{}, newMulticlassTask},
 	schemas.Numeric:  {regressionTask{}, newRegressionTask},
 	schemas.ID:       {nextItemTask{}, newNextItemTask},
+	schemas.Text:     {textTask{}, newTextTask},
 }
 
 // For returns the task for a schema. stats holds the federated statistics that the model was
@@ -74,7 +75,7 @@ func For(s *schemas.Schema, stats *schemas.Statistics) (Task, error) {
 	k, ok := tasks[label.Kind]
 	if !ok {
 		return nil, fmt.Errorf("label %s is a column of kind %s, which models cannot predict; expected "+
-			"boolean, numeric, category or id",
+			"boolean, numeric, category, id or text",
 			label.Name, label.Kind)
 	}
 	return k.of(s, stats)

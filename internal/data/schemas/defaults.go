@@ -8,6 +8,7 @@ package schemas
 //   - the kind and unit of a column with oneOf, filled, duration or since
 //   - the kind and range of a quantity or cancelled column
 //   - the kind of a session, event or search column
+//   - that a text label is required
 //   - the pixel columns of an image
 //
 // It also normalises names and categories to Unicode NFC, to match the values read from files. It
@@ -28,6 +29,7 @@ func (s *Schema) Complete() {
 		composeAll(c.Pending)
 		composeAll(c.Purchase)
 		c.complete()
+		c.Required = c.Required || c.Kind == Text && c.Name == s.Label
 	}
 	s.completeHistory()
 	s.completeImage()

@@ -127,7 +127,7 @@ func (s *Schema) Keyed() bool {
 
 // CanLogPredictions reports whether LogPredictions would have an effect. Recommenders have no log.
 func CanLogPredictions(s *Schema) bool {
-	return HasTotals(s) || s.Keyed() && s.LabelColumn().Kind != ID
+	return HasTotals(s) || s.Keyed() && s.LabelColumn().Kind != ID && !HasTextLabel(s)
 }
 
 // LogsPredictions reports whether a table has a prediction log. s may be nil.

@@ -61,7 +61,7 @@ func (s *Schema) check(r Row, needsLabel bool) error {
 		c := &s.Columns[i]
 		n := c.values()
 		label := c.Name == s.Label
-		if label && !needsLabel && math.IsNaN(r[at]) {
+		if label && !needsLabel && (math.IsNaN(r[at]) || c.Kind == Text && r[at] == 0) {
 			at += n
 			continue
 		}
@@ -76,6 +76,9 @@ func (s *Schema) check(r Row, needsLabel bool) error {
 func (c *Column) check(values []float64, label bool) error {
 	switch c.Kind {
 	case Text:
+		if label {
+			return c.checkLabelText(values)
+		}
 		return c.checkText(values)
 	case Sequence:
 		return c.checkIDs(values, int(c.Max), false)
@@ -197,10 +200,10 @@ func (s *Schema) WithLabel(r Row, v any) (Row, error) {
 		return nil, fmt.Errorf("label %s: the value is missing", s.Label)
 	}
 	r = slices.Clone(r)
-	at := s.labelPlace()
+	from, to := s.Place(s.Label)
 	v, err := InRow(s, s.label(), r, v)
 	if err == nil {
-		err = s.Columns[s.label()].fromInput(v, r[at:at+1])
+		err = s.Columns[s.label()].fromInput(v, r[from:to])
 	}
 	if err != nil {
 		return nil, fmt.Errorf("label %s: %w", s.Label, err)

@@ -180,7 +180,7 @@ type Column struct {
 type Schema struct {
 	Name    string   `json:"name"`    // must not be empty
 	Columns []Column `json:"columns"` // 2 to 4096 columns, in row order
-	// Label names the column to predict, which must be a boolean, category, id or numeric column.
+	// Label names the column to predict: a boolean, category, id or numeric column, or a kept text.
 	Label string `json:"label"`
 	// Unit is the unit of privacy: what one row describes, such as "session".
 	Unit   string   `json:"unit"`
@@ -275,9 +275,9 @@ func (s *Schema) Validate() error {
 	if s.column(s.Label) < 0 {
 		return setting.At("label", fmt.Errorf("schema %s: label %q is not one of its columns", s.Name, s.Label))
 	}
-	if i := s.column(s.Label); !slices.Contains([]Kind{Boolean, Category, ID, Numeric}, s.Columns[i].Kind) {
+	if !slices.Contains([]Kind{Boolean, Category, ID, Numeric, Text}, s.LabelColumn().Kind) {
 		return setting.At("label",
-			fmt.Errorf("schema %s: label %q is not a boolean, category, id or numeric column", s.Name,
+			fmt.Errorf("schema %s: label %q is not a boolean, category, id, numeric or text column", s.Name,
 				s.Label))
 	}
 	if s.LabelColumn().Owner {
@@ -291,7 +291,7 @@ func (s *Schema) Validate() error {
 	if err := s.checkSequences(); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
-	if err := cmp.Or(s.checkDerived(), s.checkGroup(), s.checkLabelDelay(),
+	if err := cmp.Or(s.checkTextLabel(), s.checkDerived(), s.checkGroup(), s.checkLabelDelay(),
 		s.checkEvents(), s.checkBaskets()); err != nil {
 		return fmt.Errorf("schema %s: %w", s.Name, err)
 	}
@@ -487,13 +487,16 @@ func (s *Schema) label() int { return s.column(s.Label) }
 // LabelColumn returns the column to predict.
 func (s *Schema) LabelColumn() *Column { return &s.Columns[s.label()] }
 
-// Classes returns the number of label classes. It returns 1 for a boolean or numeric label.
+// Classes returns the number of label classes. It returns 1 for a boolean or numeric label. For a
+// text label it returns 2, the number of outputs with which a trainer scores a row.
 func (s *Schema) Classes() int {
 	switch c := &s.Columns[s.label()]; c.Kind {
 	case Category:
 		return len(c.Categories)
 	case ID:
 		return int(c.Max) + 1
+	case Text:
+		return textOutputs
 	}
 	return 1
 }
@@ -630,7 +633,7 @@ func (s *Schema) checkPlain(check func(label *Column) error) error {
 func (s *Schema) Features() int {
 	n := 0
 	for i := range s.Columns {
-		if s.Columns[i].Name != s.Label {
+		if s.hasFeatures(&s.Columns[i]) {
 			n += s.width(&s.Columns[i])
 		}
 	}
@@ -641,7 +644,7 @@ func (s *Schema) Features() int {
 func (s *Schema) FeatureColumns() []Column {
 	var of []Column
 	for i := range s.Columns {
-		if s.Columns[i].Name != s.Label {
+		if s.hasFeatures(&s.Columns[i]) {
 			of = append(of, slices.Repeat(s.Columns[i:i+1], s.width(&s.Columns[i]))...)
 		}
 	}

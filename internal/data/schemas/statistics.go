@@ -426,7 +426,7 @@ func (t *Statistics) chunkFeatures(rows []Row, x []float32, width int) {
 	for i := range t.schema.Columns {
 		c := &t.schema.Columns[i]
 		n := c.values()
-		if c.Name != t.schema.Label && c.Feature() {
+		if t.schema.hasFeatures(c) && c.Feature() {
 			switch {
 			case t.schema.passesText(c):
 				textFeatures(rows, from, x[at:], width)
@@ -510,13 +510,16 @@ func (t *Statistics) Matrix(rows []Row) (x, y []float32) {
 // RowLabels writes the label of each row to y, encoded as in Matrix.
 func (t *Statistics) RowLabels(rows []Row, y []float32) {
 	label, place := TargetOf(t.schema), t.schema.labelPlace()
-	if label.Kind == Numeric {
+	switch label.Kind {
+	case Numeric:
 		clear(y)
 		t.target.features(label, rows, place, 1, y, 1)
-		return
-	}
-	for i, row := range rows {
-		y[i] = float32(row[place])
+	case Text: // it is among the features
+		clear(y)
+	default:
+		for i, row := range rows {
+			y[i] = float32(row[place])
+		}
 	}
 }
 
@@ -567,7 +570,7 @@ func (t *Statistics) Synthetic(n int, seed uint64) []float32 {
 		for i := range t.schema.Columns {
 			c := &t.schema.Columns[i]
 			switch {
-			case c.Name == t.schema.Label || !c.Feature():
+			case !t.schema.hasFeatures(c) || !c.Feature():
 				continue
 			case t.schema.passesText(c):
 				drawText(rng, row[at:])

@@ -13,7 +13,9 @@ import (
 // HasDistance reports whether the quality gate compares a variant's predictions with the full
 // model's (see Distance) for models with schema s. s may be nil. The result is false for
 // recommenders. Their output is a ranking of items, which their metric already measures.
-func HasDistance(s *schemas.Schema) bool { return s != nil && s.LabelColumn().Kind != schemas.ID }
+func HasDistance(s *schemas.Schema) bool {
+	return s != nil && s.LabelColumn().Kind != schemas.ID && !schemas.HasTextLabel(s)
+}
 
 const (
 	// maxRecorded is the maximum number of float32 values that a Recorder stores (2 MiB).

@@ -26,8 +26,8 @@ const (
 )
 
 // Loss computes a model's loss for each row: the squared error for a numeric label, the logarithm
-// of the item's rank for a recommender, and otherwise the cross entropy. It is not safe for
-// concurrent use.
+// of the item's rank for a recommender, the trainer's mean loss for a text, and otherwise the cross
+// entropy. It is not safe for concurrent use.
 type Loss struct {
 	// Observe, if not nil, receives the model's outputs for the rows that Evaluate adds to a sum.
 	Observe func(rows []schemas.Row, has [][]int32, outputs []float32)
@@ -39,6 +39,8 @@ type Loss struct {
 	// unit is the standard deviation by which the errors of a numeric label are divided. It is 0
 	// for other labels.
 	unit float64
+	// scored is true if the outputs are a trainer's scores of a text label.
+	scored bool
 	// adapter converts between the schema of the rows and the schema that the model was trained
 	// with. It is nil if the two schemas are the same. Otherwise the `predictor` field also refers
 	// to this adapter.
@@ -57,7 +59,7 @@ func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss,
 		return nil, err
 	}
 	l := &Loss{labelTask: labelTask, predictor: task.Outputs(labelTask, p), stats: m.Statistics,
-		outputs: m.Network.Outputs()}
+		outputs: m.Network.Outputs(), scored: schemas.HasTextLabel(m.Schema)}
 	if m.Schema.LabelColumn().Kind == schemas.Numeric {
 		l.unit = 1
 		if _, stdDev := eval.LabelScale(unit); stdDev > 0 {
@@ -123,6 +125,9 @@ func (l *Loss) rowLoss(outputs []float32, label float32) float64 {
 	case l.unit > 0:
 		off := (l.stats.Value(outputs[0]) - l.stats.Value(label)) / l.unit
 		return eval.CapLoss(off*off, maxLoss)
+	case l.scored:
+		sum, count := eval.BoundScore(outputs[schemas.LossOutput], outputs[schemas.CountOutput])
+		return sum / float64(count)
 	case len(outputs) == 1:
 		return eval.CapLoss(eval.CrossEntropy(outputs, label), eval.MaxCrossEntropy)
 	}

@@ -34,6 +34,9 @@ func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 			return view, err
 		}
 	}
+	if err := schemas.CheckBuiltinLabel(schema); err != nil {
+		return nil, err
+	}
 	view, err := schema.WithInputs(cmp.Or(s.Inputs, f.Inputs))
 	if err != nil {
 		return nil, err

@@ -26,6 +26,8 @@ type process struct {
 	// set to nil once that result has been read.
 	handshake    chan error
 	acceptsTexts bool // whether the trainer declared at start-up that it can read raw texts
+	// The trainer also declares whether it can read a text label, and generate texts.
+	acceptsTextLabels, generates bool
 }
 
 // start starts the command, or connects to the socket.

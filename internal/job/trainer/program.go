@@ -172,6 +172,16 @@ func (p *Program) User() (id int, known bool) {
 // requests also fail, unless the process is already running.
 func (p *Program) StopStarting() { p.end.Do(func() { close(p.closing) }) }
 
+// Stopping reports whether StopStarting has been called.
+func (p *Program) Stopping() bool {
+	select {
+	case <-p.closing:
+		return true
+	default:
+		return false
+	}
+}
+
 // Close terminates the process and removes all of its files.
 func (p *Program) Close() error {
 	p.StopStarting()
@@ -269,10 +279,8 @@ const startTimeout = 10 * time.Minute
 
 // begin starts a process. The handshake runs in the background and may outlast the request.
 func (p *Program) begin(ctx context.Context) error {
-	select {
-	case <-p.closing:
+	if p.Stopping() {
 		return context.Canceled
-	default:
 	}
 	c, err := p.start(ctx)
 	if err != nil {
@@ -300,7 +308,7 @@ func (p *Program) handshake(ctx context.Context, c *process) error {
 		return fmt.Errorf("the process uses trainer protocol version %d; expected %d",
 			r.Protocol, protocolVersion)
 	}
-	c.acceptsTexts = r.Texts
+	c.acceptsTexts, c.acceptsTextLabels, c.generates = r.Texts, r.TextLabels, r.Generator
 	p.evaluates.Store(r.Evaluator)
 	if r.User != nil {
 		p.user.Store(*r.User)

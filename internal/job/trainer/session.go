@@ -12,15 +12,17 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
+	"choir.example/model/task"
 )
 
 // Session gives a trainer access to one model through a shared file. It implements fedavg.Trainer.
-// Of its methods, only Session.Predict is safe for concurrent use.
+// Of its methods, only Predict and Generate are safe for concurrent use.
 type Session struct {
 	X, Y   []float32    // rows to train on; nil if the trainer has its own data
 	Source model.Source // if not nil, streams the training rows, and X and Y are ignored
@@ -118,13 +120,17 @@ func (s *Session) request(do string, rows int) *request {
 	return q
 }
 
-// Predict writes the model's outputs for each row of x to out.
+// Predict writes the model's outputs for each row of x to out. If the label is a text, they are the
+// trainer's loss sum and count.
 func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 	if len(out) == 0 {
 		return nil
 	}
 	q := s.request("predict", len(x)/s.model.Network.Inputs())
 	q.maxReplyBytes = 4 * len(out)
+	if hasLabel(s.texts) {
+		q.Do = "score"
+	}
 	return s.program.do(ctx, s.caller, func(c *process) error {
 		r, err := c.roundTrip(ctx, q, &stream{x: x, rows: q.Rows})
 		if err != nil {
@@ -139,6 +145,9 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 		}
 		if !model.Finite(out) {
 			return fmt.Errorf("invalid output: %w", model.ErrNaN)
+		}
+		if hasLabel(s.texts) {
+			return checkScores(out, q.Outputs)
 		}
 		return nil
 	})
@@ -186,7 +195,15 @@ func (s *Session) Loss(ctx context.Context) (float64, error) {
 	if err := s.Predict(ctx, s.X, out); err != nil {
 		return 0, err
 	}
-	return n.LossOf(out, s.Y), nil
+	return s.lossOf(out, s.Y), nil
+}
+
+// lossOf returns the mean loss of the rows with the given outputs and labels.
+func (s *Session) lossOf(out, y []float32) float64 {
+	if hasLabel(s.texts) {
+		return task.ByKind(schemas.Text).Measure(out, y).MeanLoss()
+	}
+	return s.model.Network.LossOf(out, y)
 }
 
 func (s *Session) sourceLoss(ctx context.Context) (mean float64, err error) {
@@ -195,7 +212,7 @@ func (s *Session) sourceLoss(ctx context.Context) (mean float64, err error) {
 		func(x, y []float32) error {
 			out := make([]float32, len(y)*n.Outputs())
 			err := s.Predict(ctx, x, out)
-			mean += n.LossOf(out, y) * float64(len(y)) / float64(s.Source.Len())
+			mean += s.lossOf(out, y) * float64(len(y)) / float64(s.Source.Len())
 			return err
 		})
 	return mean, err

@@ -2,6 +2,7 @@ package trainer
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,6 +11,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"choir.example/internal/job/generation"
 )
 
 const (
@@ -53,6 +56,10 @@ type request struct {
 
 	LocalSteps int `json:"local_steps,omitempty"`
 
+	generation.Options
+	// onText receives each piece of a generated text, and returns the answer to the trainer.
+	onText func(piece string) (answer []byte, err error)
+
 	Args any `json:"args,omitempty"` // arguments of a request to a strategy
 
 	Bytes         int `json:"bytes"`
@@ -65,6 +72,12 @@ type reply struct {
 	// Read is set if the message is a request for rows. The trainer sends its actual reply after it
 	// has received the rows.
 	Read *rowRequest `json:"read"`
+
+	// Text is set if the message is a piece of a generated text. The trainer waits for an answer.
+	Text *string `json:"text"`
+	generation.Result
+	TextLabels bool `json:"text_labels"`
+	Generator  bool `json:"generator"`
 
 	Error     string  `json:"error"`
 	Protocol  int     `json:"protocol"`
@@ -108,6 +121,9 @@ func (c *process) roundTrip(ctx context.Context, q *request, rows *stream) (*rep
 	if q.Texts != nil && !c.acceptsTexts {
 		return nil, errNoTexts
 	}
+	if hasLabel(q.Texts) && !c.acceptsTextLabels {
+		return nil, errNoTextLabels
+	}
 	if deadline, ok := ctx.Deadline(); ok {
 		q.Deadline = float64(deadline.UnixMilli()) / 1e3
 	}
@@ -135,10 +151,17 @@ func (c *process) exchange(q *request, rows *stream) (*reply, error) {
 			return nil, errExited
 		}
 		r, err := c.receive(q.maxReplyBytes)
-		if err != nil || r.Read == nil {
-			return r, err
+		switch {
+		case err != nil:
+		case r.Read != nil:
+			next, err = rows.read(*r.Read, c.conn)
+		case r.Text != nil && q.onText != nil:
+			next = make(net.Buffers, 1)
+			next[0], err = q.onText(*r.Text)
+		default:
+			return r, nil
 		}
-		if next, err = rows.read(*r.Read, c.conn); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -152,6 +175,9 @@ func (c *process) receive(maxBytes int) (*reply, error) {
 	}
 	r := &reply{}
 	if err := cmp.Or(err, json.Unmarshal(line, r)); err != nil {
+		if bytes.Contains(line, []byte(`"text"`)) { // generated texts must stay out of logs
+			line = []byte("a piece of text")
+		}
 		return nil, fmt.Errorf("the process sent %.60q; expected a line of JSON: %w", line, err)
 	}
 	if r.Bytes < 0 || r.Bytes > maxBytes {

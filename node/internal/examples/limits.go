@@ -5,6 +5,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/node/store"
 )
 
@@ -15,6 +16,8 @@ const allRows = 1<<31 - 1
 // recommender needs complete counts of each item.
 func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 	switch {
+	case part != store.Train && schemas.HasTextLabel(schema):
+		return min(b.MaxRows, eval.MaxScoredRows)
 	case part != store.Train:
 		return min(b.MaxRows, fedavg.MaxExamples)
 	case schema.LabelColumn().Kind == schemas.ID:
@@ -42,7 +45,7 @@ func (b Budget) DescribeLimits(table *store.Store, historyRows int) (cuts []stri
 	}
 	why := "the limit is set by round_rows in the node's configuration"
 	cut("rounds", b.Limit(schema, store.Train), sn.Count(store.Train), "training rows", why)
-	if b.MaxRows >= fedavg.MaxExamples {
+	if b.MaxRows >= fedavg.MaxExamples || b.Limit(schema, store.Validation) < b.MaxRows {
 		why = "this is the maximum that a round can evaluate"
 	}
 	cut("rounds", b.Limit(schema, store.Validation), sn.Count(store.Validation), "validation rows",
