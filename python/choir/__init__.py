@@ -72,6 +72,25 @@ def evaluator(function):
     return function
 
 
+def scorer(function):
+    """Marks function(model, x, y), which evaluates a batch whose labels are texts.
+
+    It returns two sequences: each row's loss sum, and the number of terms in that sum (1 to 4096).
+    """
+    _given["score"] = function
+    return function
+
+
+def generator(function):
+    """Marks function(model, x, task), which yields a reply in pieces, or returns it whole.
+
+    x is a batch of one row. The function reads task.messages, max_tokens, temperature and top_p,
+    and may set task.finish, prompt_tokens and reply_tokens.
+    """
+    _given["generate"] = function
+    return function
+
+
 def serve(model=None, example=None, *, start=None, freeze=True):
     """Answers a node until it hangs up, or does what the command line says.
 
@@ -127,6 +146,10 @@ class Task:
     corrected = False  # set it if the loop adds FedProx's term by itself
     local_steps = 0  # if not 0, the number of steps to take: epochs is 1, and rows has that many batches
     worker, workers = int(os.environ.get("CHOIR_WORKER", 0)), int(os.environ.get("CHOIR_WORKERS", 1))
+    messages = None  # the conversation of a chat request: dicts with a role and a content
+    max_tokens = prompt_tokens = reply_tokens = 0
+    temperature, top_p = 0.0, 1.0  # a temperature of 0 means greedy decoding
+    finish = "stop"  # why a reply ended; or "length", "prompt_too_long" or "invalid_messages"
     _stored_state = b""
 
     def __init__(self, request):
@@ -191,6 +214,7 @@ class Rows:
     With task.local_steps, a loop gives exactly that many batches, in a new order for each pass.
     A column that keeps its texts gives a list of strings. If there are several, or other features,
     x is a tuple: these lists in the schema's order, and then the other features.
+    If the label is a text, y is a list of strings.
     """
 
     drop_last = False  # set it to leave out a short last batch, unless that is the only one
@@ -242,6 +266,9 @@ class Rows:
             numbers.extend(values[at:row + width] if others else [0])  # no library takes rows without features
         numbers.extend(values[count * width:])
         x, y = self._adapter.batch(memoryview(numbers), count, Task({"input": [others or 1], "loss": task.loss}))
+        for i, text in enumerate(task.texts):
+            if text.get("label"):
+                y = parts.pop(i)
         parts += [x] if others else []
         return parts[0] if len(parts) == 1 else tuple(parts), y
 
@@ -271,6 +298,7 @@ class _File:
         about = json.loads(self.heads.pop("__metadata__", {}).get("choir.external", "{}"))
         self.personal, self.frozen = about.get("personal", []), about.get("frozen", {})
         self.types = about.get("types", {})  # of tensors that were not float32 at first
+        self.adapter = about.get("adapter")  # a peft adapter's "config", and its base's "files"
         self.trained = [name for name, head in self.heads.items()
                         if head["dtype"] == "F32" and name not in self.personal]
         self._body = memoryview(memory)[8 + size:]
@@ -356,10 +384,16 @@ def _stored(tensor):
     return kind, shape, tensor.tobytes()
 
 
-def _encode(tensors, about=None, ties=(), frozen=()):
+def _digest(tensor):
+    return hashlib.sha256(_stored(tensor)[2]).hexdigest()
+
+
+def _encode(tensors, about=None, ties=(), frozen=(), adapter=None):
     heads, bodies, at = {"__metadata__": dict(ties)}, [], 0  # as safetensors' save_model notes ties
     if frozen:
         heads["__metadata__"]["choir.frozen"] = json.dumps(frozen)
+    if adapter:
+        heads["__metadata__"]["choir.adapter"] = json.dumps(adapter, sort_keys=True)
     if about:
         heads["__metadata__"]["choir.external"] = json.dumps(about)
     for name, tensor in tensors.items():
@@ -383,6 +417,8 @@ def _adapter(model, start=None, freeze=True):
         if len(found) > 1:
             sys.exit("the script defines several modules; pass the model explicitly, as in choir.serve(net)")
         model = found.pop() if found else {}
+    if isinstance(model, _Tensors):
+        return model
     if isinstance(model, dict):
         return _Tensors(model)
     if hasattr(model, "get_weights") and hasattr(model, "compile"):
@@ -432,6 +468,13 @@ class _Tensors:
         self._verified = None
         self._declared = dict(model) if isinstance(model, dict) else {}
         self._loaded = set()
+
+    def prepare(self):
+        """Does slow work before the reply to hello, in the process that serves the connection."""
+
+    def inference(self):
+        """Returns the context in which the model scores and generates."""
+        return contextlib.nullcontext()
 
     def tensors(self):
         return self.model
@@ -490,7 +533,7 @@ class _Tensors:
             for name, digest in file.frozen.items():
                 if name in unused:
                     continue
-                if name not in tensors or hashlib.sha256(_stored(tensors[name])[2]).hexdigest() != digest:
+                if name not in tensors or _digest(tensors[name]) != digest:
                     raise ValueError(f"frozen tensor {name} differs from the job's model file; "
                                      "load it from that file and do not train it. If it is initialised "
                                      "randomly, set a seed before creating the model. If it is frozen only "
@@ -602,9 +645,12 @@ class _Torch(_Tensors):
         self.model.eval()
         return super().evaluate(task)
 
-    def predict(self, x):
+    def inference(self):
         self.model.eval()
-        with sys.modules["torch"].no_grad():
+        return sys.modules["torch"].no_grad()
+
+    def predict(self, x):
+        with self.inference():
             return super().predict(x)
 
     def describe(self, example):
@@ -679,8 +725,10 @@ def _warn(text):
 class _Peft(_Torch):
     """A model of peft. Its adapter's tensors have the names that they have in peft's own files."""
 
-    def __init__(self, model):
+    def __init__(self, model, base=None):
         super().__init__(model)
+        self._config = model.peft_config[model.active_adapter]
+        self._base = base or _Base.of(model.get_base_model(), self._config.revision)
         state = model.state_dict()
         adapter = sys.modules["peft"].get_peft_model_state_dict(
             model, dict(state), model.active_adapter, save_embedding_layers=False)
@@ -716,10 +764,19 @@ class _Peft(_Torch):
                   "to include one, use choir.serve(net, x, freeze=False)")
 
     def save(self, path, example):
-        super().save(path, example)
+        self.describe(example)
+        tensors = self.tensors()
+        frozen = {name: _digest(tensors.pop(name)) for name in self.untrained()}
+        self._write(path, tensors, {"frozen": frozen})
         if not self._whole:
             _warn("peft cannot load this kind of adapter from choir's export")
-        self.model.peft_config[self.model.active_adapter].save_pretrained(os.path.dirname(path) or ".")
+        self._config.save_pretrained(os.path.dirname(path) or ".")
+
+    def _write(self, path, tensors, about=None):
+        adapter = {"config": _settings(self._config), "files": self._base.files}
+        body = _encode(tensors, about, _ties(tensors), adapter=adapter)
+        with open(path, "wb") as file:
+            file.write(body)
 
     def load(self, file, task):
         known = {*file.heads, *file.frozen}
@@ -728,7 +785,120 @@ class _Peft(_Torch):
         else:  # a file that was saved with freeze=False has the module's names
             self._names = {name: name if name in known else self._adapter.get(name, name)
                            for name in self.model.state_dict()}
+        if file.adapter:  # before the shapes, so that an error names the cause
+            self._base.check(file.adapter)
+            self._check_settings(file.adapter["config"], known)
         super().load(file, task)
+
+    def _check_settings(self, job, known):
+        """Raises if the job's adapter computes another function. known names the job's tensors."""
+        for name, ours, theirs in _differences(self._config, job):
+            if name not in _SELECTORS or known != set(self._names.values()):
+                raise ValueError(f"adapter setting {name:.60} is {ours!r:.150} in the trainer, "
+                                 f"but {theirs!r:.150} in the job")
+
+
+# Settings of peft that do not change the function of a trained adapter. The last two have defaults
+# that look set, and matter only with another setting.
+_IGNORED = {"base_model_name_or_path", "revision", "peft_version", "inference_mode", "auto_mapping",
+            "runtime_config", "lora_dropout", "megatron_core", "qalora_group_size"}
+# Settings that select layers. Different values can select the same ones.
+_SELECTORS = {"target_modules", "exclude_modules", "modules_to_save", "layers_to_transform",
+              "layers_pattern"}
+
+
+def _settings(config):
+    """Returns the content of peft's adapter_config.json, with sets as sorted lists."""
+    return json.loads(json.dumps(config.to_dict(), default=sorted))
+
+
+def _differences(config, job):
+    """Yields the name and both values of each setting in which two adapters differ."""
+    own = _settings(config)
+    for name in sorted({*own, *job} - _IGNORED, key=lambda name: (name != "peft_type", name)):
+        # A version of peft that lacks a setting behaves as the setting's default does.
+        ours, theirs = own.get(name), job.get(name, getattr(type(config), name, None))
+        both = ours, theirs
+        unset = [value is False or value in (None, [], {}) for value in both]
+        # Other initialisations, such as PiSSA, also change the base.
+        initial = name.startswith("init_") and all(v in (True, False, "gaussian") for v in both)
+        if ours != theirs and not (all(unset) or initial or name == "task_type" and any(unset)):
+            yield name, ours, theirs
+
+
+class _Base:
+    """The files of an adapter's base model and tokeniser, in a folder that the trainer chose."""
+
+    SETTINGS = ("config.json", "tokenizer_config.json", "special_tokens_map.json",
+                "added_tokens.json", "chat_template.jinja")
+    # transformers reads the first of each that exists. A cache may or may not have the others.
+    WEIGHTS = ("model.safetensors", "model.safetensors.index.json", "pytorch_model.bin",
+               "pytorch_model.bin.index.json")
+    VOCABULARIES = ("tokenizer.json", "tokenizer.model", "spiece.model", "sentencepiece.bpe.model",
+                    "vocab.json", "vocab.txt")
+
+    def __init__(self, name, folder):
+        self.name, self.folder, self.files = name, folder, {}
+        if folder:
+            vocabulary = self.first(folder, self.VOCABULARIES)
+            merges = ["merges.txt"] if vocabulary == ["vocab.json"] else []
+            for file in [*self.SETTINGS, *self.weights(folder), *vocabulary, *merges]:
+                if self.first(folder, [file]):
+                    self.files[file] = _file_digest(os.path.join(folder, file))
+
+    @staticmethod
+    def of(model, revision):
+        """Returns the base that a model of transformers was loaded from."""
+        name = str(getattr(model, "name_or_path", None) or "")
+        commit = getattr(getattr(model, "config", None), "_commit_hash", None)  # transformers 4
+        return _Base(name, _Base.find(name, commit or revision))
+
+    @staticmethod
+    def find(name, revision=None):
+        """Returns a model's folder, or its snapshot in the hub's local cache, or None."""
+        if os.path.isdir(name):
+            return name
+        if name and "huggingface_hub" in sys.modules:
+            with contextlib.suppress(ValueError):  # not a name of the hub
+                path = sys.modules["huggingface_hub"].try_to_load_from_cache(
+                    name, "config.json", revision=revision)
+                return os.path.dirname(path) if isinstance(path, str) else None
+        return None
+
+    @staticmethod
+    def first(folder, files):
+        """Returns a list with the first of the files that exists, or an empty list."""
+        return [file for file in files if os.path.isfile(os.path.join(folder, file))][:1]
+
+    @staticmethod
+    def weights(folder):
+        """Returns the names of the weights' file, or of their index and its shards."""
+        files = _Base.first(folder, _Base.WEIGHTS)
+        if files and files[0].endswith(".json"):
+            with open(os.path.join(folder, files[0]), "rb") as index:
+                files += sorted(set(json.load(index)["weight_map"].values()))
+        return files
+
+    def check(self, adapter):
+        """Raises unless the job's base has the same files."""
+        job = adapter.get("files") or {}
+        # A script that loads no tokeniser may have been saved without the tokeniser's files.
+        for file in sorted({*job, *(self.files if "tokenizer_config.json" in job else ())}):
+            if job.get(file) != self.files.get(file):
+                how = ("is missing from the trainer's base" if file not in self.files else
+                       "differs" if file in job else "is only in the trainer's base")
+                name = adapter["config"].get("base_model_name_or_path")
+                raise ValueError(f"base model file {file:.60} {how}: the job's base is "
+                                 f"{name!r:.120}, and the trainer's is {self.name!r:.120}; start "
+                                 "the trainer with the job's base, in the same revision")
+
+
+def _file_digest(path):
+    digest = hashlib.sha256()
+    with open(path, "rb") as file:
+        while block := file.read(1 << 20):
+            digest.update(block)
+    return digest.hexdigest()
 
 
 def _keep_statistics(module, inputs):
@@ -1186,7 +1356,9 @@ def _answer(connection, adapter):
         try:
             task = Task(request)
             if task.do == "hello":
-                wire.send(_hello(request))
+                reply = _hello(request)
+                adapter.prepare()
+                wire.send(reply)
                 continue
             if task.model != loaded:  # a name is never used for another model
                 file, loaded = _load(adapter, task, personal), task.model
@@ -1220,7 +1392,8 @@ def _hello(request):
         os.dup2(log, 1)
         os.dup2(log, 2)
         sys.stdout = sys.stderr = open(log, "w", buffering=1, errors="replace")
-    return {"protocol": PROTOCOL, "user": os.getuid(), "texts": True, "evaluator": "evaluate" in _given}
+    return {"protocol": PROTOCOL, "user": os.getuid(), "texts": True, "text_labels": True,
+            "evaluator": "evaluate" in _given, "generator": "generate" in _given}
 
 
 def _load(adapter, task, personal):
@@ -1234,12 +1407,16 @@ def _load(adapter, task, personal):
     return file
 
 
-def _train(adapter, file, rows, task):
+def _seed(task):
     random.seed(task.seed)
     if "numpy" in sys.modules:
         sys.modules["numpy"].random.seed(task.seed)
     if "torch" in sys.modules:
         sys.modules["torch"].manual_seed(task.seed)
+
+
+def _train(adapter, file, rows, task):
+    _seed(task)
     examples = adapter.train(file, rows, task)
     if task.local_steps:
         _check_steps(adapter, rows, task)
@@ -1301,4 +1478,86 @@ def _predict(adapter, file, rows, task):
     return {}, b"".join(adapter.predict(x) for x, _ in rows._batches(0, 256))
 
 
-_REQUESTS = {"train": _train, "evaluate": _evaluate, "predict": _predict}
+def _score(adapter, file, rows, task):
+    if "score" not in _given:
+        raise ValueError("a text label needs a function decorated with @choir.scorer")
+    out = array.array("f")
+    for x, y in rows._batches(0, 256):
+        with adapter.inference():
+            result = _given["score"](adapter.model, x, y)
+        try:
+            losses, counts = ([float(value) for value in values] for values in result)
+        except (TypeError, ValueError):
+            losses = counts = ()
+        if not len(losses) == len(counts) == len(y):
+            raise ValueError("the @choir.scorer function must return (losses, counts), "
+                             "each with one number per row")
+        out.extend(value for pair in zip(losses, counts) for value in pair)
+    return {}, out.tobytes()
+
+
+class _Stream:
+    """Sends a reply to the node piece by piece."""
+
+    _CHARACTERS = 4096  # per message: JSON takes up to 12 bytes for each, and a line may have 64 kB
+
+    def __init__(self, wire):
+        self._wire, self.pieces, self.stopped = wire, 0, False
+
+    def send(self, piece):
+        """Sends a piece, and waits until the node says whether to stop."""
+        self.pieces += 1
+        for at in range(0, len(piece) or 1, self._CHARACTERS):
+            if not self.stopped:
+                self._wire.send({"text": piece[at:at + self._CHARACTERS]})
+                self.stopped = bool(self._wire.receive()[0].get("stop"))
+
+
+def _generate(adapter, file, rows, task):
+    if "generate" not in _given:
+        raise ValueError("generating text needs a function decorated with @choir.generator")
+    _seed(task)
+    task._stream = _Stream(rows._wire)
+    try:
+        x, _ = next(rows._batches(0, 1))
+        with adapter.inference():
+            _send_pieces(_given["generate"](adapter.model, x, task), task)
+    except Exception as error:
+        _print_stacks(error)
+        kind = type(error).__name__
+        return {"error": f"{kind} in the generator (the message may quote a prompt)"}, b""
+    if task.finish not in ("stop", "length", "prompt_too_long", "invalid_messages"):
+        raise ValueError("task.finish must be stop, length, prompt_too_long or invalid_messages")
+    return {"finish": task.finish, "prompt_tokens": int(task.prompt_tokens),
+            "reply_tokens": int(vars(task).get("reply_tokens", task._stream.pieces))}, b""
+
+
+def _send_pieces(pieces, task):
+    try:
+        for piece in [pieces] if isinstance(pieces, str) else pieces or ():
+            if not isinstance(piece, str):
+                raise TypeError("a generator must yield strings")
+            if task._stream.pieces >= task.max_tokens > 0:
+                task.finish = "length"
+                break
+            task._stream.send(piece)
+            if task._stream.stopped:
+                break
+    finally:
+        if inspect.isgenerator(pieces):
+            pieces.close()
+
+
+def _print_stacks(error):
+    """Prints the types and stacks of an exception and its causes. The node logs this output."""
+    chain = []
+    while error is not None and error not in chain:
+        chain.append(error)
+        error = error.__cause__ or error.__context__
+    for error in reversed(chain):
+        stack = "".join(traceback.format_tb(error.__traceback__))
+        print(f"Traceback (most recent call last):\n{stack}{type(error).__name__}", file=sys.stderr)
+
+
+_REQUESTS = {"train": _train, "evaluate": _evaluate, "predict": _predict, "score": _score,
+             "generate": _generate}
