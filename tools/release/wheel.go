@@ -6,9 +6,11 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,8 +57,8 @@ func writeWheel(root, out string, id releaseVersion) error {
 		func(w io.Writer) error { return writeZip(w, files, id.time) })
 }
 
-// project is the [project] table of pyproject.toml. It has no dependencies field, because the
-// Python package uses only libraries that the user's script has already imported.
+// project is the [project] table of pyproject.toml. It has no dependencies field: apart from its
+// extras, the Python package uses only libraries that the user's script has already imported.
 type project struct {
 	Name           string
 	Description    string
@@ -65,6 +67,10 @@ type project struct {
 	Classifiers    []string
 	RequiresPython string `toml:"requires-python"`
 	Dynamic        []string
+
+	// Extras holds each extra's requirements. They must be sorted and have no markers, because
+	// metadata does not normalise them as the build backend does.
+	Extras map[string][]string `toml:"optional-dependencies"`
 }
 
 // readProject reads the [project] table of pyproject.toml. It rejects unknown keys, which would
@@ -99,6 +105,12 @@ func (p project) metadata(version string) []byte {
 	field("License-File", p.LicenseFiles...)
 	field("Classifier", p.Classifiers...)
 	field("Requires-Python", p.RequiresPython)
+	for _, extra := range slices.Sorted(maps.Keys(p.Extras)) {
+		field("Provides-Extra", extra)
+		for _, requirement := range p.Extras[extra] {
+			field("Requires-Dist", fmt.Sprintf("%s; extra == '%s'", requirement, extra))
+		}
+	}
 	return text
 }
 
