@@ -67,6 +67,7 @@ func (a Architecture) ReadExternal(
 	if len(h.Quantiles) > 0 {
 		layer.Units = WindowOutputs
 	}
+	layer.Name = external.LayerName(m.External)
 	a = Architecture{Layers: []LayerSpec{layer}, Loss: cmp.Or(a.For(schema).Loss, loss)}
 	spec, err := h.Spec(a, input, outputs)
 	if err == nil {

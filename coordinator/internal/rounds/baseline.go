@@ -66,7 +66,8 @@ func (rs *Rounds) baseline(
 	sameSchema := p.Schema == nil && m.Schema == nil || schemaDifference(p.Schema, m.Schema) == ""
 	sameNetwork := sameParameters(p.Network, m.Network)
 	// Models with different architectures can be compared only if choir can run both of them
-	// itself. An external trainer can run only its own architecture.
+	// itself. An external trainer can run only its own architecture, which for an adapter
+	// includes a digest of its configuration and base model.
 	native := capability.Check(capability.Part{Needs: capability.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil
 	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && (sameNetwork || native)

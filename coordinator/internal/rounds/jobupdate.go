@@ -142,6 +142,9 @@ func (p *ParsedJob) checkShape(next *ParsedJob) error {
 		next.Declared.Family.Has(capability.Trainer)
 	was, now := p.Network.Architecture().LeafRows, next.Network.Architecture().LeafRows
 	switch {
+	case otherAdapter(p.Network, next.Network):
+		return errors.New("an update cannot change an adapter's configuration or base model; " +
+			newJobHint + " and the same model name")
 	case trainer && encoded(p.Network.Spec()) != encoded(next.Network.Spec()):
 		return errors.New("an update cannot change the tensors, inputs or classes of an external " +
 			"trainer's model, because only a new job can start from " +

@@ -113,6 +113,7 @@ func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *m
 		return fmt.Errorf("model file: %w", err)
 	}
 	m.External.Job = spec.Name
+	requireProtocolForAdapter(spec, m)
 	start, err := rs.storeModel(ctx, m)
 	spec.StartModel = start[:]
 	return err
@@ -127,6 +128,10 @@ func (rs *Rounds) startFrom(
 	p, err := ParseJob(spec, &rs.Config)
 	if err != nil {
 		return err
+	}
+	if otherAdapter(p.Network, m.Network) {
+		return fmt.Errorf("%s has a different adapter configuration or base model from the job; "+
+			"save the job's initial model with the same ones, or train a new adapter", named)
 	}
 	if m, err = m.CarryOver(p.Schema, p.Network); err != nil {
 		return fmt.Errorf("%s has a different architecture from the job: %w%s", named, err, architecture)
@@ -153,7 +158,24 @@ func (rs *Rounds) startFrom(
 	}
 	spec.StartModel, spec.StartStatistics = start[:], statistics[:]
 	requireProtocolFor(spec, m.Statistics)
+	requireProtocolForAdapter(spec, m)
 	return nil
+}
+
+// requireProtocolForAdapter raises a job's required protocol version if its starting model has the
+// description of an adapter, which older nodes would reject.
+func requireProtocolForAdapter(spec *choirv1.JobSpec, m *model.Model) {
+	if m.External != nil && m.External.Adapter != nil {
+		spec.Protocol = max(spec.Protocol, protocol.LanguageModels.Version())
+	}
+}
+
+// otherAdapter reports whether two external models differ in their adapters' configuration or base
+// model. It is also true if only one of them describes an adapter.
+func otherAdapter(a, b *model.Network) bool {
+	x, y := a.Architecture(), b.Architecture()
+	return x.IsExternal() && y.IsExternal() && x.Layers[0].Name != y.Layers[0].Name &&
+		(jobspec.DescribesAdapter(x) || jobspec.DescribesAdapter(y))
 }
 
 // requireProtocolFor raises a job's required protocol version if older nodes could not read the

@@ -9,7 +9,9 @@ package external
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -36,6 +38,9 @@ type External struct {
 	Layers []nn.LayerSpec `json:"layers,omitempty"`
 	// ONNX graph of the model, with the model's tensors as graph inputs
 	Graph []byte `json:"onnx,omitempty"`
+	// Adapter is a JSON object that describes a peft adapter, or nil. Its key "config" holds peft's
+	// adapter_config.json, and "files" the SHA-256 of each file of the base model and its tokeniser.
+	Adapter json.RawMessage `json:"adapter,omitempty"`
 
 	// Predict requests predictions from the trainer. A node sets it for a model that it serves.
 	Predict func(x, out []float32) error `json:"-"`
@@ -54,8 +59,8 @@ type External struct {
 func (e *External) partition(
 	all []safetensors.Tensor, tied tiedTensors, untrained map[string]bool, personal, frozen []string,
 ) (params []float32, err error) {
-	if err := cmp.Or(checkPatterns("personal", personal, all, tied),
-		checkPatterns("frozen", frozen, all, tied)); err != nil {
+	if err := cmp.Or(e.checkPersonal(personal, all, tied),
+		e.checkFrozen(frozen, all, tied)); err != nil {
 		return nil, err
 	}
 	e.Personal = nil
@@ -95,6 +100,42 @@ func matches(patterns []string, name string) bool {
 		ok, _ := path.Match(strings.ReplaceAll(p, "/", "|"), strings.ReplaceAll(name, "/", "|"))
 		return ok
 	})
+}
+
+// checkPersonal checks the patterns for personal tensors. A personal tensor needs an initial value,
+// which the tensors that the file lists in e.Frozen lack.
+func (e *External) checkPersonal(
+	patterns []string, all []safetensors.Tensor, tied tiedTensors,
+) error {
+	absent := slices.Sorted(maps.Keys(e.Frozen))
+	for i, p := range patterns {
+		one := patterns[i : i+1]
+		at := slices.IndexFunc(absent, func(name string) bool { return tied.matches(one, name) })
+		unmatched := checkPatterns("personal", one, all, tied)
+		// Without an adapter, a pattern has always been allowed to match absent tensors as well.
+		if at >= 0 && (unmatched != nil || e.Adapter != nil) {
+			return setting.Errorf("architecture.personal", " contains %.60q, which matches the frozen "+
+				"tensor %.100s, whose values are not in the model file; narrow the pattern, or make the "+
+				"tensor trainable (in peft, with modules_to_save) and save the model again", p, absent[at])
+		}
+		if unmatched != nil {
+			return unmatched
+		}
+	}
+	return nil
+}
+
+// checkFrozen checks the patterns for frozen tensors. A pattern may match only tensors that the
+// file lists in e.Frozen.
+func (e *External) checkFrozen(
+	patterns []string, all []safetensors.Tensor, tied tiedTensors,
+) error {
+	absent := slices.Collect(maps.Keys(e.Frozen))
+	others := slices.DeleteFunc(slices.Clone(patterns), func(p string) bool {
+		return slices.ContainsFunc(absent,
+			func(name string) bool { return tied.matches([]string{p}, name) })
+	})
+	return checkPatterns("frozen", others, all, tied)
 }
 
 // checkPatterns rejects a pattern that matches no tensor. Otherwise a typo could cause a private

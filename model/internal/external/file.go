@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/peft"
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/encoding/safetensors"
 )
@@ -25,7 +26,35 @@ func parseDescription(f *safetensors.File) (*External, error) {
 	}
 	// The JSON may omit either map. Copying the maps ensures that neither is nil.
 	e.Frozen, e.Types = maps.Collect(maps.All(e.Frozen)), maps.Collect(maps.All(e.Types))
+	if e.Adapter == nil {
+		return e, nil
+	}
+	if err := e.setAdapter(e.Adapter); err != nil {
+		return nil, fmt.Errorf("header: adapter: %w", err)
+	}
 	return e, nil
+}
+
+// adapterKey is the metadata key under which an initial file describes its adapter.
+const adapterKey = "choir.adapter"
+
+// setAdapter validates the description of an adapter, and stores it in canonical form.
+func (e *External) setAdapter(text []byte) error {
+	a, err := peft.Parse(text)
+	if err == nil {
+		e.Adapter = a.Encode()
+	}
+	return err
+}
+
+// LayerName returns the name of the model's single layer. It is "" unless the model describes an
+// adapter.
+func LayerName(e *External) string {
+	a, err := peft.Parse(e.Adapter)
+	if err != nil {
+		return ""
+	}
+	return a.LayerName(e.Frozen)
 }
 
 // Import reads a job's initial safetensors file and returns the model's description and parameters.
@@ -39,11 +68,16 @@ func Import(file []byte, personal, frozen []string) (e *External, params []float
 	if err != nil {
 		return nil, nil, setting.Errorf("architecture.model", ": not a safetensors file: %w", err)
 	}
-	untrained, err := parseUntrained(f)
+	if text, ok := f.Metadata[adapterKey]; ok {
+		if err := e.setAdapter([]byte(text)); err != nil {
+			return nil, nil, setting.Errorf("architecture.model", ": metadata %s: %w", adapterKey, err)
+		}
+	}
+	untrained, err := parseUntrained(f, e.Frozen)
 	if err != nil {
 		return nil, nil, setting.In("architecture.model", err)
 	}
-	params, err = e.partition(f.Tensors, tiesOf(f), untrained, personal, frozen)
+	params, err = e.partition(f.Tensors, tiesOf(f, e.Frozen), untrained, personal, frozen)
 	return e, params, err
 }
 
@@ -51,14 +85,14 @@ func Import(file []byte, personal, frozen []string) (e *External, params []float
 // never changes, such as PyTorch parameters without requires_grad.
 const untrainedKey = "choir.frozen"
 
-func parseUntrained(f *safetensors.File) (map[string]bool, error) {
+func parseUntrained(f *safetensors.File, frozen map[string]string) (map[string]bool, error) {
 	var names []string
 	if err := json.Unmarshal([]byte(cmp.Or(f.Metadata[untrainedKey], "[]")), &names); err != nil {
 		return nil, fmt.Errorf("metadata %s: expected a JSON list of tensor names: %w", untrainedKey, err)
 	}
 	untrained, tensors := map[string]bool{}, safetensors.ByName(f.Tensors)
 	for _, name := range names {
-		if _, ok := tensors[name]; !ok {
+		if _, ok := tensors[name]; !ok && frozen[name] == "" {
 			return nil, fmt.Errorf("metadata %s lists %.60q, but the file has no such tensor",
 				untrainedKey, name)
 		}

@@ -1,6 +1,7 @@
 package external
 
 import (
+	"maps"
 	"slices"
 
 	"choir.example/internal/encoding/safetensors"
@@ -11,16 +12,20 @@ import (
 type tiedTensors map[string][]string
 
 // tiesOf returns the tied tensors of a file. Both choir.py and safetensors' save_model record a tie
-// as a metadata entry that maps an alias to the name of a tensor in the file.
-func tiesOf(f *safetensors.File) tiedTensors {
+// as a metadata entry that maps an alias to the name of a tensor in the file, or in `frozen`.
+func tiesOf(f *safetensors.File, frozen map[string]string) tiedTensors {
 	further := map[string][]string{}
 	for alias, name := range f.Metadata {
 		further[name] = append(further[name], alias)
 	}
 	tied := tiedTensors{}
+	all := slices.Sorted(maps.Keys(frozen))
 	for _, t := range f.Tensors {
-		if aliases := further[t.Name]; aliases != nil {
-			names := slices.Concat(aliases, []string{t.Name})
+		all = append(all, t.Name)
+	}
+	for _, tensor := range all {
+		if aliases := further[tensor]; aliases != nil {
+			names := slices.Concat(aliases, []string{tensor})
 			for _, name := range names {
 				tied[name] = names
 			}

@@ -43,7 +43,7 @@ func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 // for some jobs. state.SpecNeeds cannot be corrected, because replaying the Raft log depends on its
 // results.
 func requiredProtocol(spec *choirv1.JobSpec) uint32 {
-	return max(state.SpecNeeds(spec), jobspec.StudentNeeds(spec))
+	return max(state.SpecNeeds(spec), jobspec.StudentNeeds(spec), jobspec.AdapterNeeds(spec))
 }
 
 // specOf converts a description whose defaults are filled in to a validated specification.
@@ -90,6 +90,9 @@ type Federation interface {
 // the release's architecture and inputs. If some nodes or coordinators run an older version, the
 // job falls back to earlier defaults, and Negotiate prints a note to stderr.
 func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Writer) error {
+	if err := s.negotiateAdapter(ctx, to, stderr); err != nil {
+		return err
+	}
 	if err := s.negotiateRoutine(ctx, to, stderr); err != nil {
 		return err
 	}

@@ -27,6 +27,9 @@ func (s *Submission) NegotiateUpdate(
 			return err
 		}
 	}
+	if err := s.keepAdapter(present, stderr); err != nil {
+		return err
+	}
 	if !protocol.PeriodSplits.In(state.SchemaNeeds(present.Schema)) {
 		if err := s.negotiateSplitBy(ctx, to, stderr); err != nil {
 			return err

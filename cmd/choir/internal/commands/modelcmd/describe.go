@@ -1,6 +1,7 @@
 package modelcmd
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/encoding/peft"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 )
@@ -52,6 +54,7 @@ type description struct {
 	Bytes      int               `json:"bytes"`
 	Int8Bytes  int               `json:"int8_bytes"`
 	Encoders   []encoderView     `json:"encoders,omitempty"`
+	Adapter    json.RawMessage   `json:"adapter,omitempty"` // see model.External
 }
 
 // encoderView describes the text encoder that a model uses for one column.
@@ -73,9 +76,9 @@ func (e encoderView) String() string {
 		e.Name, e.Dim, e.Column, where, e.Digest)
 }
 
-// encoders returns the text encoders that the model file uses, or nil if the argument is not a
-// model file.
-func (c *describeCommand) encoders() (all []encoderView, _ error) {
+// addFile adds the model file's text encoders to d, and returns its adapter if it has one. It does
+// nothing if the argument is not a model file.
+func (c *describeCommand) addFile(d *description) (*peft.Adapter, error) {
 	if !strings.HasSuffix(c.Spec, modelfile.Suffix) {
 		return nil, nil
 	}
@@ -86,15 +89,16 @@ func (c *describeCommand) encoders() (all []encoderView, _ error) {
 		return nil, err
 	}
 	for c := range vectors.Columns(m.Schema) {
-		all = append(all, encoderView{c.Name, c.Encoder, c.Digest, c.Dim, len(files.Bytes[c.Digest])})
+		d.Encoders = append(d.Encoders,
+			encoderView{c.Name, c.Encoder, c.Digest, c.Dim, len(files.Bytes[c.Digest])})
 	}
-	return all, nil
+	return adapterOf(m), nil
 }
 
 func describeNetwork(n *model.Network) description {
 	float, int8 := n.Bytes()
 	return description{n.Spec().Input, n.Spec().Loss, n.Layers(), n.Size(), n.FLOPs(), float, int8,
-		nil}
+		nil, nil}
 }
 
 // Run describes an architecture.
@@ -108,8 +112,12 @@ func (c *describeCommand) Run(t *cli.Terminal) error {
 		return fmt.Errorf("%s: %w", c.Spec, err)
 	}
 	d := describeNetwork(network)
-	if d.Encoders, err = c.encoders(); err != nil {
+	adapter, err := c.addFile(&d)
+	if err != nil {
 		return err
+	}
+	if adapter != nil {
+		d.Adapter = adapter.Encode()
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, d)
@@ -126,6 +134,9 @@ func (c *describeCommand) Run(t *cli.Terminal) error {
 		shape(d.Input), d.Loss, d.Parameters, d.FLOPs, d.Bytes, d.Int8Bytes)
 	for _, e := range d.Encoders {
 		fmt.Fprintln(t.Out, e)
+	}
+	if adapter != nil {
+		fmt.Fprintln(t.Out, "adapter:", adapter)
 	}
 	return err
 }

@@ -27,9 +27,9 @@ type exportCommand struct {
 	Version uint64      `help:"The release's version; 0 is the newest." default:"0"`
 	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release, or the variant stored in a file. If you export a float32 file, int8 quantises its weights, and pruned-int8 also removes some weights." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
 	Prune   cli.Percent `help:"Share of a file's weights to remove in pruned-int8." default:"50%"`
-	Format  string      `help:"File format: safetensors, onnx, c (C source) or h (C header). Default: the extension of --to if it is one of these, otherwise safetensors." enum:"safetensors,onnx,c,h," default:""`
+	Format  string      `help:"File format: safetensors, onnx, c (C source) or h (C header). Default: the extension of --to if it is one of these, otherwise safetensors, or a folder for a peft adapter." enum:"safetensors,onnx,c,h," default:""`
 	Prefix  string      `help:"For c and h: the prefix of all C identifiers. Default: choir_ followed by the model's name." placeholder:"NAME"`
-	To      string      `help:"File to write." placeholder:"FILE" type:"path" required:""`
+	To      string      `help:"File to write, or the folder for a peft adapter." placeholder:"FILE" type:"path" required:""`
 	Force   bool        `help:"Overwrite an existing file."`
 
 	MissingBooleans bool `help:"For onnx: make optional boolean inputs float32, with NaN for a missing value."`
@@ -64,6 +64,11 @@ c: a single C99 file for microcontrollers that computes predictions from raw val
 or a C library. It supports networks and trees whose inputs are numbers, booleans, categories and
 ids. The format h contains only the declarations.
 
+A peft adapter is written as a folder that PeftModel.from_pretrained loads, with the files
+adapter_model.safetensors and adapter_config.json. If the model lists the files of its base,
+base.sha256 holds their digests; run sha256sum --check on it in the base's folder. To write only the
+tensors, give --to a name that ends in .safetensors, or add --format safetensors.
+
 You can also export a file written by choir train: choir model export cnn.safetensors --format
 onnx --to cnn.onnx. With --schema and --validation, the command converts another program's .onnx
 file into a file that choir predict and choir model push can read.
@@ -83,6 +88,7 @@ type exportResult struct {
 
 // Run exports a model, which it takes from a release or from a model file.
 func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	mayBeFolder := c.Format == "" && !namesModelFile(c.To)
 	c.Format = cmp.Or(c.Format, modelfile.FormatOf(c.To))
 	if c.Prefix != "" && c.Format != "c" && c.Format != "h" {
 		return usererr.Usage("--prefix applies only to the formats c and h", "")
@@ -95,6 +101,19 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	adapter := adapterOf(m)
+	switch {
+	case adapter != nil && c.Format != "safetensors":
+		return usererr.WithHint(fmt.Errorf("an adapter cannot be exported in the format %s, because "+
+			"the model file lacks its base model", c.Format),
+			"omit --format, and give --to the name of a folder, which peft can load")
+	case adapter != nil && mayBeFolder:
+		size, err := writeAdapter(c.To, m, adapter, c.Force)
+		if err != nil {
+			return err
+		}
+		return c.report(t, exportResult{c.To, c.Name, version, m.Variant, size, "peft"})
+	}
 	out, err := c.encode(ctx, t, m)
 	if err != nil && c.Format != "safetensors" && vectors.NeedsEncoder(m.Schema) {
 		return usererr.WithHint(err, "in that command, FILE is the float32 model (download it with "+
@@ -106,6 +125,7 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.WriteNew(c.To, out, c.Force); err != nil {
 		return err
 	}
+	warnNotGGUF(t, c.To, c.Format)
 	switch c.Format {
 	case "safetensors":
 		modelfile.WarnNotONNX(t, c.To)
@@ -120,15 +140,18 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"release's metrics are for next %ss, which need a node's %s\n", log.Unit, log.Rows)
 	}
 	noteHistoryInputs(t, m.Schema)
-	done := exportResult{c.To, c.Name, version, m.Variant, len(out), c.Format}
+	return c.report(t, exportResult{c.To, c.Name, version, m.Variant, len(out), c.Format})
+}
+
+func (c *exportCommand) report(t *cli.Terminal, done exportResult) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, done)
 	}
 	release := ""
-	if version > 0 {
-		release = fmt.Sprintf(", release %d", version)
+	if done.Version > 0 {
+		release = fmt.Sprintf(", release %d", done.Version)
 	}
-	_, err = fmt.Fprintf(t.Out, "%s: %s%s, %s, %d bytes\n", done.File, done.Model, release,
+	_, err := fmt.Fprintf(t.Out, "%s: %s%s, %s, %d bytes\n", done.File, done.Model, release,
 		done.Variant, done.Bytes)
 	return err
 }

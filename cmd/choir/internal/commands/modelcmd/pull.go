@@ -56,6 +56,7 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	modelfile.WarnNotONNX(t, path)
+	warnNotGGUF(t, path, "safetensors")
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"file": path, "model": r.Model, "version": r.Version,
 			"variant": v.Name, "bytes": len(body), "digest": hex.EncodeToString(v.Blob)})
