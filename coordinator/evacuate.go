@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/pause"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -105,7 +106,7 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 
 // liveBlobs returns the "live" blobs, which are those that may still be needed:
 //
-//   - each job's current and best models, schemas, statistics and public datasets
+//   - each job's current, best and untuned models, schemas, statistics and public datasets
 //   - every blob referenced by an open round
 //   - published variants and encoders
 func liveBlobs(s *state.State) (out []state.Digest) {
@@ -125,6 +126,9 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 			// Keep the schema even after the job has ended, because an operator may continue the
 			// job later.
 			add(schemaBlob(spec))
+			if untuned := jobspec.Untuned(spec); untuned != nil {
+				add(state.Digest(untuned))
+			}
 			if !j.Ended() {
 				add(publicSets(spec)...)
 			}

@@ -1,11 +1,13 @@
 package coordinator
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc"
@@ -45,11 +47,11 @@ func isPublicBlob(s *state.State, id state.Digest) bool {
 			}
 		}
 	}
-	// A job's current and pending schemas are public too. Check this last, because it requires
-	// decoding every job's specification, which is slow.
+	// A job's current and pending schemas are public too, and so is its untuned model. Check this
+	// last, because it requires decoding every job's specification, which is slow.
 	for _, j := range s.Jobs {
 		for _, spec := range j.Specs() {
-			if schemaBlob(spec) == id {
+			if schemaBlob(spec) == id || bytes.Equal(jobspec.Untuned(spec), id[:]) {
 				return true
 			}
 		}

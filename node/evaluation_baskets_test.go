@@ -120,7 +120,7 @@ func TestBasketReleaseCheck(t *testing.T) {
 	withGrocer(t, nil, func(t *testing.T, g *grocer) {
 		check := func(m *model.Model) error {
 			g.evaluator.ForgetRefused("item")
-			return g.evaluator.CheckWorse(m, 2, acceptance.Basis{Personalise: true})
+			return g.evaluator.CheckWorse(t.Context(), m, 2, acceptance.Basis{Personalise: true})
 		}
 		for _, items := range []int{100, 150} {
 			err := check(g.untrained(items, model.RecommendBaskets))

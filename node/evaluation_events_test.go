@@ -90,14 +90,14 @@ func wantEventWords(t *testing.T, report string, texts ...string) {
 func TestEventReleaseCheck(t *testing.T) {
 	withWebShop(t, func(t *testing.T, w *webShop) {
 		// Without personalisation, the node's own pairs cannot stand in for an empty release.
-		err := w.evaluator.CheckWorse(w.release(false), 2, acceptance.Basis{})
+		err := w.evaluator.CheckWorse(t.Context(), w.release(false), 2, acceptance.Basis{})
 		if !errors.Is(err, acceptance.ErrWorse) {
 			t.Fatalf("an empty model: %v", err)
 		}
 		wantEventWords(t, err.Error(), "on this node's newest events")
 		w.evaluator.ForgetRefused("item")
 		w.visit(50)
-		if err := w.evaluator.CheckWorse(w.release(true), 2, acceptance.Basis{}); err != nil {
+		if err := w.evaluator.CheckWorse(t.Context(), w.release(true), 2, acceptance.Basis{}); err != nil {
 			t.Errorf("a newer model: %v", err)
 		}
 	})

@@ -8,6 +8,10 @@ import (
 	"choir.example/internal/job/mechanism"
 )
 
+// TextDisclosure says what the releases of a job with a text label reveal.
+const TextDisclosure = "the model can memorise the texts that train it, and every party receives " +
+	"it; secure aggregation does not prevent this, and an erasure does not undo it"
+
 // DescribeProtection tells a node's owner how a job protects the node's rows.
 func DescribeProtection(p mechanism.Privacy) string {
 	var parts []string

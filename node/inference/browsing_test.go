@@ -77,7 +77,7 @@ func TestRequestsFollowEvents(t *testing.T) {
 	s.send("1773100002,other,,view,i12,\n1773100003,other,,view,i13,\n")
 	s.wantBest("session=other", `"target":"purchase"`, "i12")
 	q := scoring.Request{Model: describedScoring(t, s.Server).Personal, Items: 1, Target: "x"}
-	if _, err := s.scoreBatch(s.models()["toy"], scoring.EncodeRequest(q, nil)); err == nil {
+	if _, err := s.scoreBatch(t.Context(), s.models()["toy"], scoring.EncodeRequest(q, nil)); err == nil {
 		t.Error("a scored file ignores the target")
 	}
 	s.post("unavailable", `{"set":["i31"]}`)

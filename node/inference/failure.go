@@ -4,6 +4,8 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+
+	"choir.example/node/internal/openai"
 )
 
 // These constants are the reasons why a request can fail. They are also the values of the "reason"
@@ -19,12 +21,13 @@ const (
 	failedOrigin   = "origin"  // the web page's origin is not allowed
 	failedHost     = "host"    // the Host header does not name this machine
 	failedEncoder  = "encoder" // the model's text encoder is still being downloaded
+	failedBusy     = "busy"    // too many texts are waiting to be generated
 	failedOther    = "other"
 )
 
 // failureReasons lists all failure reasons.
 var failureReasons = []string{failedBody, failedEncoding, failedSize, failedInputs, failedOutputs,
-	failedModel, failedToken, failedOrigin, failedHost, failedEncoder, failedOther}
+	failedModel, failedToken, failedOrigin, failedHost, failedEncoder, failedBusy, failedOther}
 
 // requestError is an error annotated with a failure reason.
 type requestError struct {
@@ -57,12 +60,13 @@ var failureCodes = map[string]int{
 	failedModel: http.StatusNotFound, failedToken: http.StatusUnauthorized,
 	failedOrigin: http.StatusForbidden, failedHost: http.StatusForbidden,
 	failedEncoder: http.StatusServiceUnavailable, failedOther: http.StatusInternalServerError,
+	failedBusy: http.StatusTooManyRequests,
 }
 
 // fail sends an error response. For prediction requests, it also increments the failure metric.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	reason := reasonOf(err)
-	if strings.HasSuffix(r.URL.Path, "/infer") {
+	if strings.HasSuffix(r.URL.Path, "/infer") || r.URL.Path == chatPath {
 		s.deps.Metrics.failures.WithLabelValues(reason).Inc()
 	}
 	switch reason {
@@ -70,6 +74,10 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="choir"`)
 	case failedEncoding:
 		w.Header().Set("Accept-Encoding", "gzip, deflate")
+	}
+	if strings.HasPrefix(r.URL.Path, "/v1/") {
+		openai.WriteError(w, failureCodes[reason], reason, err)
+		return
 	}
 	ReplyError(w, failureCodes[reason], err)
 }

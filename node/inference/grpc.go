@@ -100,6 +100,8 @@ func asStatus(err error) error {
 		code = codes.Unauthenticated
 	case failedEncoder:
 		code = codes.Unavailable
+	case failedBusy:
+		code = codes.ResourceExhausted
 	case failedOther:
 		code = codes.Internal
 	}
@@ -181,12 +183,12 @@ func (g *grpcServer) RepositoryIndex(
 
 // ModelInfer handles a prediction request.
 func (g *grpcServer) ModelInfer(
-	_ context.Context, r *inference.ModelInferRequest,
+	ctx context.Context, r *inference.ModelInferRequest,
 ) (*inference.ModelInferResponse, error) {
 	g.inFlight.Add(1)
 	defer g.inFlight.Add(-1)
 	start := time.Now()
-	answer, err := g.inferMessage(r)
+	answer, err := g.inferMessage(ctx, r)
 	if err != nil {
 		if m := g.models()[r.ModelName]; m != nil {
 			g.stats.recordFailure(m)
@@ -201,7 +203,9 @@ func (g *grpcServer) ModelInfer(
 	return answer.message(len(r.RawInputContents) > 0), nil
 }
 
-func (g *grpcServer) inferMessage(r *inference.ModelInferRequest) (*inferReply, error) {
+func (g *grpcServer) inferMessage(
+	ctx context.Context, r *inference.ModelInferRequest,
+) (*inferReply, error) {
 	m, err := g.find(r.ModelName, r.ModelVersion)
 	if err != nil {
 		return nil, err
@@ -240,7 +244,7 @@ func (g *grpcServer) inferMessage(r *inference.ModelInferRequest) (*inferReply, 
 	for _, o := range r.Outputs {
 		req.Outputs = append(req.Outputs, requestedOutput{o.GetName(), jsonParameters(o.GetParameters())})
 	}
-	return g.predict(m, req)
+	return g.predict(ctx, m, req)
 }
 
 // jsonParameters converts parameters to their JSON form.

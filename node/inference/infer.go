@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -135,7 +136,7 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 			return newRequestError(failedBody, err)
 		}
 		return decodeInfer(text, tensors, func(req *inferRequest) (err error) {
-			answer, err = s.predict(m, req)
+			answer, err = s.predict(r.Context(), m, req)
 			return err
 		})
 	})
@@ -159,7 +160,9 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 // predict computes a prediction for each row of a request, and caches the inputs for later
 // feedback. It keeps no references to the slices in req, so the caller may reuse them. The caller
 // must call the reply's done function to free the reserved memory.
-func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err error) {
+func (s *Server) predict(
+	ctx context.Context, m *release, req *inferRequest,
+) (_ *inferReply, err error) {
 	if req.ModelName != "" && req.ModelName != m.model.Name {
 		return nil, newRequestError(failedModel,
 			fmt.Errorf("model_name is %.100q, but the request is for model %q", req.ModelName, m.model.Name))
@@ -207,6 +210,9 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 		return nil, newRequestError(failedOutputs, err)
 	}
 	q.Features, q.Owned = x, space.ownedItems
+	if m.model.External != nil {
+		q.Generate = s.generator(ctx, m)
+	}
 	if q.Adjust, err = s.personalAdjuster(answer, req, space.read); err != nil {
 		return nil, newRequestError(failedOutputs, err)
 	}

@@ -26,6 +26,7 @@ func (s *Server) Recall(o *audit.Order) (wasInUse bool) {
 	next := maps.Clone(s.models())
 	delete(next, o.Model)
 	s.current.Store(&next)
+	m.recalled.Store(true)
 	m.histories.retire()
 	return true
 }

@@ -52,6 +52,8 @@ func (s *Server) routes() []route {
 		{"POST", "/v2/tables/{table}/rows", s.handleRows},
 		{"GET", "/v2/tables/{table}/unavailable", s.handleUnavailable},
 		{"POST", "/v2/tables/{table}/unavailable", s.handleUnavailable},
+		{"GET", "/v1/models", s.chatModels},
+		{"POST", chatPath, s.chat},
 	}
 	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {
 		all = append(all,

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -100,7 +101,7 @@ func (s *Server) scoreExclusive(
 	// batches must still be able to get the lock.
 	defer s.scoring.Unlock()
 	err = s.readBody(w, r, func(body []byte) (err error) {
-		answers, err = s.scoreBatch(m, body)
+		answers, err = s.scoreBatch(r.Context(), m, body)
 		return err
 	})
 	if !s.token.authorizes(r) { // the counts show which keys are stored, and who was erased
@@ -109,12 +110,15 @@ func (s *Server) scoreExclusive(
 	return answers, err
 }
 
-func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Predictions, err error) {
+func (s *Server) scoreBatch(
+	ctx context.Context, m *release, body []byte,
+) (a scoring.Predictions, err error) {
 	q, values, err := scoring.DecodeRequest(body)
 	if err != nil {
 		return a, newRequestError(failedBody, fmt.Errorf("body: %w", err))
 	}
 	scorer, id := scoring.Scorer{Model: m.model, Release: m.predictor, Pause: s.Pauser()}, m.digest
+	scorer.Generate = s.generator(ctx, m)
 	if q.Model != id {
 		scorer.Adjust, id = s.personalModel(m)
 	}

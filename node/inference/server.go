@@ -57,6 +57,8 @@ type Server struct {
 	// modified copy, so readers need no lock.
 	current  atomic.Pointer[map[string]*release]
 	inFlight atomic.Int64 // number of predictions in progress
+	// generations counts the texts that are being generated or waiting for a trainer.
+	generations atomic.Int64
 	// recommenders is the number of served recommender models. The row limit Deps.HistoryRows is
 	// divided among them.
 	recommenders atomic.Int64
@@ -77,6 +79,8 @@ type release struct {
 	outline *model.Model
 	version uint64
 	digest  string
+	// recalled stops the generations that are still running after a recall.
+	recalled atomic.Bool
 	// idPrefix is a short hash of the model name and version. Every prediction id of this release
 	// starts with it.
 	idPrefix  [audit.MarkSize]byte

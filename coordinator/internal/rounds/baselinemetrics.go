@@ -8,6 +8,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -27,6 +28,11 @@ func (rs *Rounds) planBaselines(ctx context.Context, plan *choirv1.OpenRound) {
 		return f.In(s.Speaks()) && rs.allSupport(ctx, s, j, plan, f)
 	}
 	p, err := rs.ParsedJob(j)
+	if err == nil && schemas.HasTextLabel(p.Schema) {
+		untuned := jobspec.Untuned(p.spec)
+		plan.BaselineCounts = untuned != nil && s.RecallOf(state.Digest(untuned)) == nil
+		return
+	}
 	plan.Scorecards = j.Declared().AllowsScorecards() && supported(protocol.Scorecards)
 	plan.BaselineCounts = err == nil && baseline.Len(p.Schema) > 0 && !p.Declared.Family.Baskets &&
 		(plan.Scorecards || supported(protocol.BaselineMetrics))

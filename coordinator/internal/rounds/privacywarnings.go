@@ -6,8 +6,11 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/model/task"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -15,9 +18,17 @@ import (
 // PrivacyWarnings returns the warnings for a newly submitted job: what its privacy protection does
 // not cover, and what it can reveal in combination with the federation's other jobs. j may be nil.
 func PrivacyWarnings(s *state.State, j *state.Job) []string {
-	switch {
-	case j == nil || j.IsQuery():
+	if j == nil || j.IsQuery() {
 		return nil
+	}
+	if task.LabelKind(j.MustSpec().Schema) == schemas.Text {
+		return append(protectionWarnings(s, j), job.TextDisclosure)
+	}
+	return protectionWarnings(s, j)
+}
+
+func protectionWarnings(s *state.State, j *state.Job) []string {
+	switch {
 	case j.Declared().MasksDevices():
 		return maskedDeviceWarnings(s, j)
 	case j.Declared().Privacy.Protects():

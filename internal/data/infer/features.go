@@ -26,6 +26,9 @@ const rowsPerID = 3
 
 // chooseFeatures adds the label and the useful feature columns to the schema, and ignores the rest.
 func (d *drafter) chooseFeatures(label *profile, out *Draft) error {
+	if label.column.Kind == schemas.Text {
+		return d.chooseTextInputs(label, out)
+	}
 	if label.column.Kind == schemas.ID {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: the label has more than %d "+
 			"distinct values, which only a recommender can predict; add customer and time columns to "+

@@ -49,6 +49,11 @@ func (d *drafter) chooseLabel() (*profile, error) {
 
 // convertLabel gives the column a kind that is valid for a label.
 func (d *drafter) convertLabel(p *profile) error {
+	if p.kind == schemas.Text && !d.choices.Filled && d.how.Positive == "" {
+		p.column, p.ignored = keptText(p.name), ""
+		return nil
+	}
+	wasText := p.column.Kind == schemas.Text
 	if d.forecastsNumber(p) && p.column.Kind != "" {
 		p.kind, p.personal = schemas.Numeric, ""
 		return p.asLabel(d.rows, false, false)
@@ -67,13 +72,16 @@ func (d *drafter) convertLabel(p *profile) error {
 		p.personal = "" // in a short log, most items have a single buyer
 	}
 	if err := p.asLabel(d.rows, d.how.Positive != "", items); err != nil {
+		if wasText {
+			return usererr.WithHint(err, textLabelHint(p.name))
+		}
 		return err
 	}
 	if len(p.column.Categories) > 0 && !items && !p.header.Item && !p.public && d.isFreeText(p) {
 		return usererr.WithHint(errors.New("most of its values are sentences that do not recur, so it "+
 			"is a text, which the schema would reveal to every node"), "predict a class, such as the "+
 			"topic; if the values are public names of classes or items, pass "+
-			dialects.FlagText("public-values", p.name))
+			dialects.FlagText("public-values", p.name)+"; "+textLabelHint(p.name))
 	}
 	if len(p.words) == 1 && d.rows >= fewRows {
 		return errSingleValue(schemas.Quoted(p.previous))

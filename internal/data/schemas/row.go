@@ -52,6 +52,9 @@ func (s *Schema) labelPlace() int {
 // from the row.
 func (s *Schema) Check(r Row) error { return s.check(r, true) }
 
+// CheckInputs is like Schema.Check, but the label may be missing.
+func CheckInputs(s *Schema, r Row) error { return s.check(r, false) }
+
 func (s *Schema) check(r Row, needsLabel bool) error {
 	if want := s.Values(); len(r) != want {
 		return fmt.Errorf("the row has %d values; expected %d", len(r), want)

@@ -27,10 +27,11 @@ type counts struct {
 	labels      []int64 // rows of each class or item
 	classGroups []int64 // groups that have a row of each class
 	ranks       []int64 // rows whose item has each top rank in the node's own popularity
+	untuned     []int64 // the untuned model's evaluation; see UntunedCounts
 }
 
 // lengths returns the length of each part of the counts.
-func lengths(s *schemas.Schema) (header, labels, classGroups, ranks int) {
+func lengths(s *schemas.Schema) (header, labels, classGroups, ranks, untuned int) {
 	kind, grouped := s.LabelColumn().Kind, schemas.GroupIndex(s) >= 0
 	if kind == schemas.Category || kind == schemas.ID {
 		labels = s.Classes()
@@ -41,10 +42,13 @@ func lengths(s *schemas.Schema) (header, labels, classGroups, ranks int) {
 	if kind == schemas.ID {
 		ranks = topRanks
 	}
-	if grouped || labels > 0 {
+	if kind == schemas.Text {
+		untuned = untunedLen
+	}
+	if grouped || labels+untuned > 0 {
 		header = headerLen
 	}
-	return header, labels, classGroups, ranks
+	return header, labels, classGroups, ranks, untuned
 }
 
 // Len returns the number of counts that a node sends. It is 0 if an evaluation already has all that
@@ -53,8 +57,8 @@ func Len(s *schemas.Schema) int {
 	if s == nil {
 		return 0
 	}
-	header, labels, classGroups, ranks := lengths(s)
-	return header + labels + classGroups + ranks
+	header, labels, classGroups, ranks, untuned := lengths(s)
+	return header + labels + classGroups + ranks + untuned
 }
 
 func countsIn(s *schemas.Schema, scalars []int64) counts {
@@ -62,8 +66,8 @@ func countsIn(s *schemas.Schema, scalars []int64) counts {
 		part, scalars = scalars[:n], scalars[n:]
 		return part
 	}
-	header, labels, classGroups, ranks := lengths(s)
-	return counts{take(header), take(labels), take(classGroups), take(ranks)}
+	header, labels, classGroups, ranks, untuned := lengths(s)
+	return counts{take(header), take(labels), take(classGroups), take(ranks), take(untuned)}
 }
 
 // Check returns an error if scalars cannot be the sum of the cards and counts of so many nodes.

@@ -94,6 +94,9 @@ func (b Metrics) beatenBy(key string, value, loss float64) (byMetric, byLoss boo
 		large := eval.Chance{Accuracy: base, Loss: baseLoss}.Beaten(value, loss, nil)
 		// This is a likelihood-ratio test. A lead of z²/2 nats corresponds to z standard errors.
 		return large && higher, large && 2*n*(baseLoss-loss) > zScore*zScore
+	case "loss":
+		// The same test, with one token for each row, because a row's tokens are not independent.
+		return 2*n*(base-value) > zScore*zScore && eval.Chance{Loss: base}.Beaten(0, value, nil), false
 	case "rmse":
 		// This is the same test for normally distributed errors.
 		significant := 2*n*math.Log(base/value) > zScore*zScore
@@ -104,8 +107,11 @@ func (b Metrics) beatenBy(key string, value, loss float64) (byMetric, byLoss boo
 
 // Name describes the baseline of the metric with the given key.
 func Name(key string) string {
-	if key == "ndcg@10" {
+	switch key {
+	case "ndcg@10":
 		return "recommending the most popular items"
+	case "loss":
+		return "the untuned model"
 	}
 	return "a constant prediction"
 }

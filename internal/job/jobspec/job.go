@@ -341,6 +341,15 @@ func Task(spec *choirv1.JobSpec) task.Task {
 	return task.ByKind(TaskKind(spec))
 }
 
+// Untuned returns the blob id of the model that is the baseline of a job with a text label. It is
+// nil for other jobs, and for a job that starts from a release.
+func Untuned(spec *choirv1.JobSpec) []byte {
+	if spec.Start != nil || len(spec.StartModel) == 0 || task.LabelKind(spec.Schema) != schemas.Text {
+		return nil
+	}
+	return spec.StartModel
+}
+
 // TaskKind returns the kind of a job's label. For a basket recommender, it returns basket.Kind or
 // basket.EventKind.
 func TaskKind(spec *choirv1.JobSpec) schemas.Kind {

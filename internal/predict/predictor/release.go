@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/unavailable"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -92,6 +93,9 @@ type Request struct {
 	Target, Rerank any
 	// Ranker, if not nil, computes a recommender's outputs in place of the model alone.
 	Ranker Ranker
+	// Generate returns the text for one row's features, and whether it was cut short. A model with a
+	// text label needs it.
+	Generate func(x []float32) (text string, cut bool, err error)
 }
 
 // EncodeItems converts item names to the form that Request.Exclude and Request.Candidates expect.
@@ -115,6 +119,9 @@ var ErrRequest = errors.New("invalid prediction request")
 // scratch buffer and may grow it; the result does not alias the buffer.
 func (r *Release) Predict(q Request, w *Warnings, logits *[]float32) ([]task.Tensor, error) {
 	m := r.model
+	if schemas.HasTextLabel(m.Schema) {
+		return r.generate(q, w)
+	}
 	rows, width := len(q.Features)/m.Network.Inputs(), m.Network.Outputs()
 	if err := r.checkEventOptions(&q, w); err != nil {
 		return nil, usererr.WithKind(err, ErrRequest)

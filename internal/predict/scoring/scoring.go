@@ -92,6 +92,9 @@ func FoldsAllCategories(table *schemas.Schema) bool {
 // about 256 KiB, and likewise its predictions.
 func MaxBatchRows(s *schemas.Schema) int {
 	const values, maxRows, maxItems = 1 << 15, 2048, 100
+	if schemas.HasTextLabel(s) { // each text takes seconds
+		return 1
+	}
 	predictions := s.Classes()
 	if s.LabelColumn().Kind == schemas.ID {
 		predictions = 2 * maxItems
@@ -134,6 +137,8 @@ type Scorer struct {
 	Ranker func(rows []schemas.Row) predictor.Ranker
 	// Unavailable lists the items that a recommender must omit. It may be nil.
 	Unavailable *unavailable.List
+	// Generate is predictor.Request.Generate. It may be nil.
+	Generate func(x []float32) (text string, cut bool, err error)
 }
 
 // StepRows returns the number of rows that Score passes to the model at a time.
@@ -152,7 +157,7 @@ func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predict
 	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)
 	one := predictor.Request{Items: q.Items, Reasons: q.Reasons, OnlyNew: q.OnlyNew,
 		Exclude: predictor.EncodeItems(q.Exclude), Candidates: predictor.EncodeItems(q.Candidates),
-		Unavailable: s.Unavailable}
+		Unavailable: s.Unavailable, Generate: s.Generate}
 	if q.Target != "" {
 		one.Target = q.Target
 	}

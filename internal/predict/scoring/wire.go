@@ -53,10 +53,11 @@ func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
 		lenient.Columns[i].Required = false
 	}
 	rows := make([]schemas.Row, 0, len(b)/8/width)
-	label, anyLabel := s.LabelPlace(), s.LabelColumn().Min
+	label, end := s.Place(s.Label)
 	for row := range slices.Chunk(parseNumbers(b), width) {
-		row[label] = anyLabel
-		if err := lenient.Check(row); err != nil {
+		clear(row[label:end])
+		row[label] = s.LabelColumn().Min
+		if err := schemas.CheckInputs(&lenient, row); err != nil {
 			return nil, fmt.Errorf("row %d: %w", len(rows)+1, err)
 		}
 		rows = append(rows, row)

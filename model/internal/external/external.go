@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/job/generation"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
@@ -44,6 +45,8 @@ type External struct {
 
 	// Predict requests predictions from the trainer. A node sets it for a model that it serves.
 	Predict func(x, out []float32) error `json:"-"`
+	// Generate requests a text from the trainer. A node sets it together with Predict.
+	Generate generation.Func `json:"-"`
 
 	trained []safetensors.Tensor // the model's parameters in order, without their data
 	// tensors that rounds do not change: the initial values of personal tensors, and integer

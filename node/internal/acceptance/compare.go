@@ -2,7 +2,7 @@
 // significantly worse than the one in use. It also compares the release in use with a local model,
 // which is trained on this node's rows only. The main type is Evaluator.
 //
-//	err := evaluator.CheckWorse(released, version, basis)
+//	err := evaluator.CheckWorse(ctx, released, version, basis)
 //	local, metric, err := acceptance.TrainLocal(ctx, job, spec, rows, pause)
 package acceptance
 

@@ -169,7 +169,7 @@ var ErrWorse = errors.New("the release performs worse than the one in use")
 // CheckWorse returns an error if a release performs significantly worse on this node's rows than
 // the release in use, unless ServeWorse is set. A rejected release stays rejected until a later
 // evaluation shows that it is no longer worse.
-func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
+func (e *Evaluator) CheckWorse(ctx context.Context, m *model.Model, version uint64, b Basis) error {
 	var why string
 	var measured bool
 	was, margin := e.Refused(m.Name), float64(minZScore)
@@ -178,6 +178,9 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 		margin = refusedZScore
 	}
 	lowpriority.Run(func() { why, measured = e.whyWorse(m, b, margin) })
+	if ctx.Err() != nil { // a trainer stops scoring when the node shuts down
+		return ctx.Err()
+	}
 	if why == "" && again && !measured && !e.ServeWorse {
 		return usererr.WithKind(errors.New(was.Reason), ErrWorse)
 	}

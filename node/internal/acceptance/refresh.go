@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
@@ -220,6 +221,9 @@ func (e *Evaluator) Adapts(m *model.Model) bool {
 
 // scoreValidation scores a release, its personal model and the baselines on the validation rows.
 func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Result, _ error) {
+	if schemas.HasTextLabel(m.Schema) {
+		return scoreTexts(m, from)
+	}
 	s, err := scorecard.For(m)
 	known, kind := scorecard.NewKnown(m.Schema), m.Schema.LabelColumn().Kind
 	if err = cmp.Or(err, from.NewestTrainingLabels(known.Add)); err != nil {
@@ -253,4 +257,15 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 	}
 	return Result{Metric: s.Task.Figures()[0].Title, Federated: values[0], Personal: values[1],
 		SharedLine: lines[0], PersonalLine: lines[1]}, cmp.Or(err, failed)
+}
+
+// scoreTexts is scoreValidation for a text label, which has no baselines on the node.
+func scoreTexts(m *model.Model, from *examples.Reader) (Result, error) {
+	trainer := &task.Asking{Ask: m.External.Predict}
+	loss, err := review.NewLoss(m, trainer, m.Statistics)
+	if err != nil {
+		return Result{}, err
+	}
+	r, err := measure(m, loss, from, hiddenInputs{})
+	return Result{Metric: r.metric.Title, Federated: r.value}, cmp.Or(err, trainer.Err())
 }

@@ -51,6 +51,9 @@ func (l *Log) Note(spec *choirv1.JobSpec) {
 	}
 	if s, err := schemas.ParseSchema(spec.Schema); err == nil { // a trainer's job may have none
 		t.Table, t.Label = s.Name, s.Label
+		if schemas.HasTextLabel(s) {
+			t.Protection += "; " + job.TextDisclosure
+		}
 		for _, c := range s.Columns {
 			if c.Name != s.Label {
 				t.Columns = append(t.Columns, c.Name)

@@ -234,7 +234,7 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 200, bad)
 		n := s.start(false)
-		if err := n.verify(good, candidate{ReleaseRef: fedtest.Ref("toy", 2)}, size{}); err != nil {
+		if err := n.verify(t.Context(), good, candidate{ReleaseRef: fedtest.Ref("toy", 2)}, size{}); err != nil {
 			t.Fatal(err)
 		}
 		_ = n.Close()
@@ -242,7 +242,7 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 		serves(t, n, bad, 1)
 		s.release(t, n, good, 2)
 		serves(t, n, good, 2)
-		err := n.verify(bad, candidate{ReleaseRef: fedtest.Ref("toy", 3)}, size{})
+		err := n.verify(t.Context(), bad, candidate{ReleaseRef: fedtest.Ref("toy", 3)}, size{})
 		if !transport.IsPermanent(err) {
 			t.Fatal(err)
 		}

@@ -256,7 +256,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	hidden := !c.rollback && f.countCandidate(m.Name, s)
 	f.keepEncoders(m, false)
 	rows := f.Evaluator.TableVersion(m.Name)
-	worse := f.verify(m, c, s)
+	worse := f.verify(ctx, m, c, s)
 	if worse != nil && !errors.Is(worse, acceptance.ErrWorse) {
 		return worse
 	}
@@ -295,7 +295,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 //
 // The self-test and the comparison each allocate a predictor, so verify frees unused memory before
 // each to limit peak usage.
-func (f *Follower) verify(m *model.Model, c candidate, s size) error {
+func (f *Follower) verify(ctx context.Context, m *model.Model, c candidate, s size) error {
 	collect := func() { f.pool().Budget().Collect(s.Served) }
 	collect()
 	defer collect()
@@ -310,10 +310,11 @@ func (f *Follower) verify(m *model.Model, c candidate, s size) error {
 		return transport.Permanent(refusal.Because(err, reasons.OtherLabel))
 	}
 	collect()
-	if err := f.Evaluator.CheckWorse(m, c.Version, c.basis); err != nil {
+	err := f.Evaluator.CheckWorse(ctx, m, c.Version, c.basis)
+	if errors.Is(err, acceptance.ErrWorse) {
 		return transport.Permanent(refusal.Because(err, reasons.DoesWorse))
 	}
-	return nil
+	return err
 }
 
 // checkLabel rejects a model whose label differs from that of the release in use, because

@@ -178,7 +178,7 @@ func TestARefusalNeedsEvidenceToEnd(t *testing.T) {
 func (n *testNode) firstComparison(t *testing.T, m *model.Model) error {
 	e := *n.Evaluator
 	e.Open(t.TempDir(), nil)
-	return e.CheckWorse(m, 3, acceptance.Basis{})
+	return e.CheckWorse(t.Context(), m, 3, acceptance.Basis{})
 }
 
 // A recurring job releases a similar model each night.
@@ -232,12 +232,12 @@ func TestAPrivateReleaseIsEvaluatedOnRowsThatItDidNotRead(t *testing.T) {
 		fedtest.Must(n.Store().Import(t.Context(), strings.NewReader(fedtest.Members(1000)),
 			store.Source{}))
 		private := acceptance.Basis{Private: true}
-		if n.Evaluator.CheckWorse(bad, 2, acceptance.Basis{}) == nil ||
-			n.Evaluator.CheckWorse(bad, 3, private) != nil {
+		if n.Evaluator.CheckWorse(t.Context(), bad, 2, acceptance.Basis{}) == nil ||
+			n.Evaluator.CheckWorse(t.Context(), bad, 3, private) != nil {
 			t.Error("rows that were read judge a private release, or no plain one")
 		}
 		storetest.Import(t, n.Store(), store.Validation, fedtest.Members(50))
-		if n.Evaluator.CheckWorse(bad, 3, private) == nil {
+		if n.Evaluator.CheckWorse(t.Context(), bad, 3, private) == nil {
 			t.Error("rows that were not read do not judge it")
 		}
 	})
@@ -250,11 +250,11 @@ func TestAPrivateReleaseCompetesOnlyWithPrivateOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newShop(t, 200, good).start(false)
 		private := acceptance.Basis{ReplacesPlain: true}
-		if err := n.Evaluator.CheckWorse(bad, 2, private); err != nil {
+		if err := n.Evaluator.CheckWorse(t.Context(), bad, 2, private); err != nil {
 			t.Errorf("after a plain release: %v", err)
 		}
 		n.Evaluator.RecordServing(good, private)
-		if n.Evaluator.CheckWorse(bad, 3, private) == nil {
+		if n.Evaluator.CheckWorse(t.Context(), bad, 3, private) == nil {
 			t.Error("a worse private release follows a private one")
 		}
 	})

@@ -2,6 +2,7 @@ package releases
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -211,7 +212,7 @@ func (f *Follower) loadRelease(path string) error {
 	if m, err = f.Trainer.Runnable(m, training.ProbeSaved, f.Log); err != nil {
 		return err
 	}
-	if err := f.verify(m, candidate{rollback: true}, s); err != nil {
+	if err := f.verify(context.Background(), m, candidate{rollback: true}, s); err != nil {
 		return err
 	}
 	if !hidden {

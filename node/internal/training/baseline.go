@@ -1,9 +1,15 @@
 package training
 
 import (
+	"context"
+	"fmt"
+
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // baselineCounts returns the counts from which the coordinators compute the baseline's metrics.
@@ -30,4 +36,34 @@ func (w *Trainer) baselineCounts(s *ParsedJob, r *reviewer, misses bool) ([]int6
 	unlisted, err := w.rows.Unlisted()
 	counter.AddMisses(unlisted)
 	return counter.Scalars(), err
+}
+
+// untunedCounts is baselineCounts for a text label. It has the trainer score the job's untuned
+// model.
+func (w *Trainer) untunedCounts(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, r *reviewer,
+) ([]int64, error) {
+	id := jobspec.Untuned(t.Job)
+	if id == nil {
+		return nil, fmt.Errorf("job %s: invalid task: the job has no untuned model", t.Job.Name)
+	}
+	m, err := w.fetchModel(ctx, id, s.Schema, true)
+	if err == nil {
+		err = w.openRunner(t, s, m)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// The initial file predates the column statistics, so it gets those of the release.
+	e, err := w.runValidation(ctx, t, s, &model.Model{Network: m.Network, Statistics: r.unit}, nil)
+	if err != nil {
+		return nil, err
+	}
+	groups := schemas.NewGroupCounter(s.Schema)
+	err = w.rows.Validation(func(rows []schemas.Row, _ [][]int32) {
+		for _, row := range rows {
+			groups.Add(row)
+		}
+	})
+	return baseline.UntunedCounts(s.Schema, &e, groups.Count()), err
 }

@@ -5,8 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"runtime"
+	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/job/generation"
 	outside "choir.example/internal/job/trainer"
 	"choir.example/internal/reasons"
 	"choir.example/model"
@@ -25,7 +28,8 @@ func (w *Trainer) Runnable(
 	if native, err := m.Native(); err == nil {
 		return native, nil
 	}
-	s, err := w.session(w.Programs.of(m.Name).predictions, m, 0)
+	program := w.Programs.of(m.Name).predictions
+	s, err := w.session(program, m, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -35,22 +39,62 @@ func (w *Trainer) Runnable(
 	}
 	name, served, external := m.Name, *m, *m.External
 	served.Params, served.External = nil, &external
+	// A trainer's error may quote input rows. Log the error on the node, and give the caller only a
+	// generic message.
+	hide := func(err error) error {
+		if _, failed := errors.AsType[*outside.Error](err); !failed {
+			return err
+		}
+		log.Warn("prediction failed", "model", name, "error", err)
+		return errors.New("the trainer failed; see the node's log for details")
+	}
 	external.Predict = func(x, out []float32) error {
 		defer runtime.KeepAlive(&external)
+		if schemas.HasTextLabel(served.Schema) {
+			return hide(scoreInSteps(program, s, served.Network, x, out))
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), predictionTimeout)
 		defer cancel()
-		// A trainer's error may quote input rows. Log the error on the node, and give the caller
-		// only a generic message.
-		if err := s.Predict(ctx, x, out); err != nil {
-			log.Warn("prediction failed", "model", name, "error", err)
-			return errors.New("the trainer failed; see the node's log for details")
+		return hide(s.Predict(ctx, x, out))
+	}
+	external.Generate = func(
+		ctx context.Context, x []float32, o generation.Options, emit func(string) error,
+	) (generation.Result, error) {
+		defer runtime.KeepAlive(&external)
+		r, err := s.Generate(ctx, x, o, emit)
+		if ctx.Err() != nil {
+			return r, ctx.Err()
 		}
-		return nil
+		return r, hide(err)
 	}
 	// Close the trainer session only when the model is garbage collected. It cannot be closed when
 	// a newer release replaces the model, because requests may still be using the model then.
 	runtime.AddCleanup(&external, (*outside.Session).Close, s)
 	return &served, nil
+}
+
+// A text label is scored a few rows at a time, so that requests for texts are served in between.
+// The time limit of a step includes waiting for a full queue of them.
+const (
+	scoreStepRows    = 8
+	scoreStepTimeout = 30 * time.Minute
+)
+
+func scoreInSteps(p *outside.Program, s *outside.Session, n *model.Network, x, out []float32) error {
+	for step := range slices.Chunk(x, scoreStepRows*n.Inputs()) {
+		if p.Stopping() {
+			return context.Canceled
+		}
+		size := len(step) / n.Inputs() * n.Outputs()
+		ctx, cancel := context.WithTimeout(context.Background(), scoreStepTimeout)
+		err := s.Predict(ctx, step, out[:size])
+		cancel()
+		if err != nil {
+			return err
+		}
+		out = out[size:]
+	}
+	return nil
 }
 
 // ProbeNew returns a function that tests a new release by requesting one prediction from the

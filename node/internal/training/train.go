@@ -276,7 +276,12 @@ func (w *Trainer) evaluate(
 	if err != nil || !t.BaselineCounts {
 		return u, err
 	}
-	counts, err := w.baselineCounts(s, r, protocol.UnlistedLabels.In(t.Protocol))
+	var counts []int64
+	if schemas.HasTextLabel(s.Schema) {
+		counts, err = w.untunedCounts(ctx, t, s, r)
+	} else {
+		counts, err = w.baselineCounts(s, r, protocol.UnlistedLabels.In(t.Protocol))
+	}
 	u.Scalars = append(u.Scalars, counts...)
 	return u, err
 }

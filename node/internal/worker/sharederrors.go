@@ -6,9 +6,11 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/trainer"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
+	"choir.example/model/task"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
 	"choir.example/node/store"
@@ -41,7 +43,8 @@ type SharedError struct {
 
 // describeTrainerFailure adds details to the message that declines a task, if the error `why` is a
 // failure of the external trainer. If the node's rows are protected, it adds nothing, not even that
-// the trainer failed, because the rows may have caused the failure.
+// the trainer failed, because the rows may have caused the failure. The output of a trainer of
+// texts is never shared.
 func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, why error) {
 	failure, ok := errors.AsType[*trainer.Error](why)
 	if !ok || job.IsPrivate() || job.Declared.Masks.On || w.Trainer.ProtectsRows() {
@@ -50,7 +53,7 @@ func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, 
 	if reasonpb.Of(d).Is(reasons.TaskFailed) {
 		setReason(d, reasons.New(reasons.TrainerFailed))
 	}
-	if w.ErrorSharing.Share {
+	if w.ErrorSharing.Share && task.LabelKind(job.Schema) != schemas.Text {
 		for _, line := range failure.LastLines() {
 			d.TrainerLines = append(d.TrainerLines, store.Shorten(line, refusal.MaxReason))
 		}

@@ -91,7 +91,7 @@ func (l *letterCounts) add(text string) {
 // isTextInput reports whether a model reads the column as a text, which a search term is not.
 func isTextInput(c schemas.Column) bool { return c.Kind == schemas.Text && !c.Search }
 
-func hashesText(c schemas.Column) bool { return isTextInput(c) && c.Encoder == "" }
+func hashesText(c schemas.Column) bool { return isTextInput(c) && c.Encoder == "" && !c.Keep }
 
 // errNoText is returned if --encoder is set but the schema has no text column.
 var errNoText = usererr.WithHint(

@@ -47,6 +47,11 @@ func commentChoices(d *infer.Draft, guessed string) {
 	case label.Filled:
 		comment(s.Label, "true if the cell has a value")
 	}
+	for _, c := range s.Columns {
+		if schemas.HasTextLabel(s) && c.KeepsText() {
+			comment(c.Name, "the node stores these texts for its trainer")
+		}
+	}
 	if k := schemas.GroupIndex(s); k >= 0 && s.Baskets {
 		comment(s.Columns[k].Name, "rows with the same value form a basket")
 	} else if k >= 0 {

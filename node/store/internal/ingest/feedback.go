@@ -101,6 +101,20 @@ func (p *feedbackPlan) hasChanges() bool {
 	return len(p.writes)+p.Corrected > 0 || p.keys.report.HasChanges()
 }
 
+// labelPlace locates the label in a row. A text takes many values.
+type labelPlace struct{ from, to int }
+
+func labelOf(s *schemas.Schema) (at labelPlace) {
+	at.from, at.to = s.Place(s.Label)
+	return at
+}
+
+func (at labelPlace) same(a, b schemas.Row) bool {
+	return slices.Equal(a[at.from:at.to], b[at.from:at.to])
+}
+
+func (at labelPlace) copy(into, from schemas.Row) { copy(into[at.from:at.to], from[at.from:at.to]) }
+
 // feedbackRow is a stored or planned feedback row.
 type feedbackRow struct {
 	key   engine.FeedbackKey
@@ -196,10 +210,10 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 // conversion may renumber the label's categories.
 func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	var given []int
-	at := p.schema.LabelPlace()
+	at := labelOf(p.schema)
 	for _, added := range p.Added[len(p.Added)-1] {
 		given = append(given,
-			slices.IndexFunc(admitted, func(r schemas.Row) bool { return r[at] == added[at] }))
+			slices.IndexFunc(admitted, func(r schemas.Row) bool { return at.same(r, added) }))
 	}
 	p.Given = append(p.Given, given)
 }
@@ -242,9 +256,9 @@ func storedFeedback(tx *table.Tx, id string, rows *engine.Rows) (known []feedbac
 // add plans the writes and removals that turn the stored rows of an outcome (known) into the rows
 // of the new outcome o.
 func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
-	at, meta := p.schema.LabelPlace(), engine.Meta{}
+	at, meta := labelOf(p.schema), engine.Meta{}
 	var inputs schemas.Row
-	var labels []float64
+	var labels []schemas.Row // a row with each distinct label
 	report, now := p.keys.report, p.keys.now
 	// An outcome that was reported before its label delay may still change.
 	if len(known) > 0 && !o.Basket && report.Provisional(known[0].row, &known[0].meta) {
@@ -258,12 +272,12 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	for _, a := range known {
 		inputs, meta = a.row, a.meta
 		if !replace {
-			labels = append(labels, a.row[at])
+			labels = append(labels, a.row)
 		}
 	}
 	for _, row := range o.Rows {
-		if !slices.Contains(labels, row[at]) {
-			labels = append(labels, row[at])
+		if !slices.ContainsFunc(labels, func(other schemas.Row) bool { return at.same(other, row) }) {
+			labels = append(labels, row)
 		}
 	}
 	if len(labels) > 1 && !o.Basket {
@@ -276,7 +290,8 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	corrected := p.Corrected
 	for i, label := range labels {
 		a := feedbackRow{key: itemKey(o.ID, i), row: slices.Clone(inputs), meta: meta}
-		a.row[at], after = label, append(after, a.row)
+		at.copy(a.row, label)
+		after = append(after, a.row)
 		a.meta.Part = p.partOf(o.ID, a.row, i, known)
 		confirmed := i < len(known) && report.Repeat(a.row, &a.meta, now)
 		switch {
@@ -284,7 +299,7 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 			added, a.meta.Arrived = append(added, a.row), now
 		case i >= len(known):
 			added = append(added, a.row)
-		case known[i].row[at] != label:
+		case !at.same(known[i].row, label):
 			a.place, p.Corrected = known[i].place, p.Corrected+1
 		case confirmed:
 			a.place = known[i].place
@@ -458,8 +473,8 @@ func usualShares(st *engine.State) engine.Shares {
 //     an import.
 //   - Otherwise all rows of the outcome share one split, which is derived from the outcome's id.
 func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbackRow) engine.Part {
-	at := p.schema.LabelPlace()
-	k := slices.IndexFunc(known, func(a feedbackRow) bool { return a.row[at] == row[at] })
+	at := labelOf(p.schema)
+	k := slices.IndexFunc(known, func(a feedbackRow) bool { return at.same(a.row, row) })
 	if k >= 0 {
 		return known[k].meta.Part
 	}

@@ -20,8 +20,8 @@ type feedbackKeys struct {
 	keys *schemas.Keys // nil if the table has no key
 	// the table's key index; nil until keyOf first sees a row with a key
 	index *table.KeyIndex
-	// `labels` maps each row key seen so far in the current request to its label.
-	labels map[keyindex.Key]float64
+	// `labels` maps each row key seen so far in the current request to a row with its label.
+	labels map[keyindex.Key]schemas.Row
 	rows   engine.Rows // the last block read, including corrections
 
 	report *engine.LabelReport // nil if no row can wait
@@ -33,7 +33,7 @@ func newFeedbackKeys(tx *table.Tx, now int64) *feedbackKeys {
 		return &feedbackKeys{}
 	}
 	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.Schema()),
-		labels: map[keyindex.Key]float64{}, report: engine.NewLabelReport(tx.Schema()), now: now}
+		labels: map[keyindex.Key]schemas.Row{}, report: engine.NewLabelReport(tx.Schema()), now: now}
 }
 
 // keyOf returns the key of a row, if it has one. It opens the index on first use.
@@ -63,24 +63,24 @@ func (f *feedbackKeys) others(
 	if f.keys == nil {
 		return o.Rows, nil
 	}
-	at := f.tx.Schema().LabelPlace()
+	at := labelOf(f.tx.Schema())
 	for _, row := range o.Rows {
 		// Rows are already stored for this outcome, and the new row will reuse their input values.
 		// Compute the row key from those values and the new label.
 		if len(known) > 0 {
-			label := row[at]
+			label := row
 			row = slices.Clone(known[len(known)-1].row)
-			row[at] = label
+			at.copy(row, label)
 		}
 		key, ok, err := f.keyOf(row)
 		label, twice := f.labels[key]
-		if ok && twice && label != row[at] {
+		if ok && twice && !at.same(label, row) {
 			err = fmt.Errorf("%w but different outcomes", ErrRepeatedKey)
 		}
 		had := ok && twice && !f.among(known, key)
 		if ok && !twice {
-			f.labels[key] = row[at]
-			had, err = f.elsewhere(key, row[at], known, replace, taken)
+			f.labels[key] = row
+			had, err = f.elsewhere(key, row, known, replace, taken)
 		}
 		if err != nil {
 			return nil, err
@@ -105,7 +105,7 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 // returns an error, or corrects the label if `replace` is true. A label that is missing, or was
 // reported before its label delay, is always corrected.
 func (f *feedbackKeys) elsewhere(
-	key keyindex.Key, label float64, known []feedbackRow, replace bool, taken *Taken,
+	key keyindex.Key, label schemas.Row, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {
 	e, found, err := f.index.Find(key)
 	if !found {
@@ -117,16 +117,16 @@ func (f *feedbackKeys) elsewhere(
 		return false, err
 	}
 	for i := range f.rows.Len() {
-		row, m, at := f.rows.Row(i), &f.rows.Meta[i], f.tx.Schema().LabelPlace()
+		row, m, at := f.rows.Row(i), &f.rows.Meta[i], labelOf(f.tx.Schema())
 		switch own, ok := table.RowKey(f.keys, row); {
 		case !ok || own != key:
 			continue
 		case slices.ContainsFunc(known,
 			func(a feedbackRow) bool { return a.key == f.rows.FeedbackKey(i) }):
 			return false, nil
-		case row[at] == label && f.report.Repeat(row, m, f.now):
+		case at.same(row, label) && f.report.Repeat(row, m, f.now):
 			return true, f.tx.Rewrite(&f.rows)
-		case row[at] == label:
+		case at.same(row, label):
 			if m.Waiting {
 				taken.Waiting++
 			}
@@ -136,7 +136,7 @@ func (f *feedbackKeys) elsewhere(
 				ErrAnswered)
 		}
 		taken.Before = append(taken.Before, slices.Clone(row))
-		row[at] = label
+		at.copy(row, label)
 		f.report.Repeat(row, m, f.now)
 		if m.Waiting {
 			taken.Waiting++

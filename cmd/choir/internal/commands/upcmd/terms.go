@@ -38,6 +38,9 @@ func (t *terms) describeReleases(table *schemas.Schema) []string {
 	}
 	lines := []string{shared,
 		"a model can reveal the rows that trained it, even with secure aggregation or after an erasure"}
+	if schemas.HasTextLabel(table) {
+		return []string{shared, job.TextDisclosure}
+	}
 	if schemas.IsEventLog(table) {
 		return append(lines, "an event model shows how many visitors chose each item over all parties, "+
 			"and which items follow each other; it contains no session id and no search term",

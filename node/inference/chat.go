@@ -1,0 +1,97 @@
+package inference
+
+import (
+	"encoding/hex"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/predict/predictor"
+	"choir.example/node/internal/openai"
+)
+
+const chatPath = "/v1/chat/completions"
+
+// chatModels handles GET /v1/models, which lists the models that generate texts.
+func (s *Server) chatModels(w http.ResponseWriter, _ *http.Request) {
+	models := s.models()
+	openai.WriteModels(w, slices.DeleteFunc(slices.Sorted(maps.Keys(models)),
+		func(name string) bool { return !schemas.HasTextLabel(models[name].model.Schema) }))
+}
+
+// chat handles POST /v1/chat/completions. A completion is a prediction for one row, whose first
+// text input is the user's last message. Its id is the prediction's, so feedback can store a better
+// reply with that message.
+func (s *Server) chat(w http.ResponseWriter, r *http.Request) {
+	start := time.Now()
+	var q *openai.Request
+	err := s.readBody(w, r, func(body []byte) (err error) {
+		q, err = openai.ParseRequest(body, defaultReplyTokens, maxReplyTokens)
+		return newRequestError(failedBody, err)
+	})
+	var m *release
+	if err == nil {
+		m, err = s.find(q.Model, "")
+	}
+	if err != nil {
+		s.fail(w, r, err)
+		return
+	}
+	reply := &openai.Reply{Request: q, To: w, Created: s.deps.Now(),
+		Release: fmt.Sprintf("release-%d", m.version)}
+	switch err := s.complete(r, m, reply); {
+	case err == nil:
+		s.stats.recordLatency(m, time.Since(start))
+		s.deps.Metrics.predicted(m.model.Name, 1, time.Since(start))
+	case r.Context().Err() == nil: // a client that has left is no failure of the release
+		s.stats.recordFailure(m)
+		s.deps.Metrics.failures.WithLabelValues(reasonOf(err)).Inc()
+		reply.Fail(failureCodes[reasonOf(err)], reasonOf(err), err)
+	}
+}
+
+func (s *Server) complete(r *http.Request, m *release, reply *openai.Reply) error {
+	q := reply.Request
+	x, p, err := s.chatRow(m, q.Question())
+	if err == nil && !q.HasSeed {
+		q.Seed, err = s.randomSeed()
+	}
+	if err != nil {
+		return err
+	}
+	reply.ID = hex.EncodeToString(p.id[:])
+	result, err := s.generate(r.Context(), m, x, q.Options, reply.Add)
+	if err == nil {
+		s.recent.add(p)
+		reply.Finish(result)
+	}
+	return err
+}
+
+// chatRow returns the features of the row that holds a question, and the prediction to remember.
+func (s *Server) chatRow(m *release, question string) (x []float32, _ *prediction, err error) {
+	schema := m.model.Schema
+	input := slices.IndexFunc(schema.Columns,
+		func(c schemas.Column) bool { return c.KeepsText() && c.Name != schema.Label })
+	switch {
+	case !schemas.HasTextLabel(schema) || input < 0:
+		return nil, nil, newRequestError(failedInputs, fmt.Errorf("model %s does not reply to "+
+			"texts; use /v2/models/%[1]s/infer", m.model.Name))
+	case len(question) > textvalue.MaxBytes:
+		return nil, nil, newRequestError(failedInputs, fmt.Errorf(
+			"the last message has %d bytes; expected at most %d", len(question), textvalue.MaxBytes))
+	}
+	p := &prediction{model: m.outline, at: s.deps.Now()}
+	in := inputs{tensors: []Tensor{{Name: schema.Columns[input].Name, Datatype: "BYTES",
+		Shape: []int{1}, Data: []any{question}}}}
+	if x, p.rows, p.count, err = m.features(in, p.at, new(predictor.Warnings), new(scratch)); err != nil {
+		return nil, nil, err
+	}
+	_, err = io.ReadFull(s.deps.Rand, p.id[copy(p.id[:], m.idPrefix[:]):])
+	return x, p, err
+}
