@@ -12,7 +12,7 @@ from . import Task
 
 _MAX_COUNT = 4096  # the protocol's limit on a row's reply tokens
 _DEFAULT_CONTEXT = 2048  # tokens, for a model that states no limit
-_CPU_TOKENS, _GPU_TOKENS = 512, 2048  # padded tokens of a micro-batch; this bounds the memory
+_CPU_TOKENS, _GPU_TOKENS = 256, 2048  # padded tokens of a micro-batch; this bounds the memory
 _MIN_TEMPERATURE = 1e-4  # below this, decoding is greedy, because the logits could overflow
 
 

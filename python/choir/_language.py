@@ -49,7 +49,11 @@ class LanguageTrainer(_Peft):
         torch.manual_seed(seed)
         self._build(config)
         self._config.base_model_name_or_path = self._base.name  # not the path of this cache
-        _lora_config(_settings(self._config))  # peft may have added settings that nodes refuse
+        try:
+            _lora_config(_settings(self._config))
+        except ValueError as error:  # peft adds settings for some layers, such as fused experts
+            raise ValueError("choir.language cannot adapt these layers; choose linear layers, "
+                             "as in --targets q_proj,v_proj") from error
         tensors = self.tensors()
         self._write(path, {name: tensors[name] for name in self._adapter.values()})
 
