@@ -10,8 +10,6 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/data/schemas"
-	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
@@ -193,9 +191,6 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	out.Purpose, out.Terms = terms.Purpose, terms.String()
 	if note := j.Declared().Protection.Start; note != "" && len(spec.StartModel) > 0 {
 		out.Terms += "; " + note
-	}
-	if len(spec.StartModel) > 0 && !j.IsQuery() && task.LabelKind(spec.Schema) == schemas.Text {
-		out.Terms += "; " + job.TextDisclosure
 	}
 	out.ApprovedBy, out.Review = j.Approved, j.Review.Message()
 	out.Epsilon, out.EpsilonHonestPeers = s.Epsilons(j)

@@ -4,7 +4,7 @@ import "cmp"
 
 // completeForTexts fills in the defaults for a text label, which suit a LoRA adapter that is
 // trained with Adam. A pass over all rows could take hours on a processor, so a round is a fixed
-// number of steps. docs/reference/defaults.md has the measurements.
+// number of steps.
 func (d *Description) completeForTexts() trainingLength {
 	if l := &d.Local; d.Strategy.Name != "fedsgd" { // fedsgd takes no local steps
 		l.LearningRate, l.Batch = cmp.Or(l.LearningRate, .003), cmp.Or(l.Batch, 8)

@@ -128,7 +128,7 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 	}
 	q := s.request("predict", len(x)/s.model.Network.Inputs())
 	q.maxReplyBytes = 4 * len(out)
-	if hasLabel(s.texts) {
+	if s.HasTextLabel() {
 		q.Do = "score"
 	}
 	return s.program.do(ctx, s.caller, func(c *process) error {
@@ -146,7 +146,7 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 		if !model.Finite(out) {
 			return fmt.Errorf("invalid output: %w", model.ErrNaN)
 		}
-		if hasLabel(s.texts) {
+		if s.HasTextLabel() {
 			return checkScores(out, q.Outputs)
 		}
 		return nil
@@ -200,7 +200,7 @@ func (s *Session) Loss(ctx context.Context) (float64, error) {
 
 // lossOf returns the mean loss of the rows with the given outputs and labels.
 func (s *Session) lossOf(out, y []float32) float64 {
-	if hasLabel(s.texts) {
+	if s.HasTextLabel() {
 		return task.ByKind(schemas.Text).Measure(out, y).MeanLoss()
 	}
 	return s.model.Network.LossOf(out, y)

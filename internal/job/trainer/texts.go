@@ -19,6 +19,9 @@ type textColumn struct {
 	Label bool   `json:"label,omitempty"` // the text is the label, not an input
 }
 
+// HasTextLabel reports whether the label of the session's rows is a text.
+func (s *Session) HasTextLabel() bool { return hasLabel(s.texts) }
+
 func hasLabel(texts []textColumn) bool {
 	return slices.ContainsFunc(texts, func(c textColumn) bool { return c.Label })
 }

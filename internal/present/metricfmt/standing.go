@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
@@ -136,7 +137,7 @@ func (s Standing) validationResult(m *choirv1.ModelOverview) Headline {
 	case b.Metric == "ndcg@10":
 		h.offerBaseline("popularity", b.Value)
 	default:
-		h.offerBaseline("a constant prediction", b.Value)
+		h.offerBaseline(baseline.Name(m.Promised.GetKey()), b.Value)
 	}
 	if b.Split == "public" {
 		rows = "public rows"

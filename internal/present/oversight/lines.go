@@ -75,7 +75,7 @@ func (t *Terms) currentLines() []Line {
 		lines = append(lines, Line{"New values", t.proposals()})
 	}
 	if t.Trainer != "" {
-		lines = append(lines, Line{"Trainer", t.trainer()})
+		lines = append(lines, Line{"Trainer", t.trainer()}, Line{"Releases", trainerReleases})
 	}
 	if t.Updates > 0 {
 		lines = append(lines, Line{"Updates", fmt.Sprintf("%d; earlier rounds may have had different "+
@@ -274,6 +274,11 @@ func (t *Terms) renewal() string {
 		"always summed over the same sets of nodes. If only one node's rows change between two sums, " +
 		"the difference reveals that node's contribution"
 }
+
+// trainerReleases applies to all trainers, because the audit log does not say what a label holds.
+const trainerReleases = "a trainer's model, such as a language model's adapter, can memorise its " +
+	"rows, and every party receives it; secure aggregation does not prevent this, and an erasure " +
+	"does not undo it"
 
 func (t *Terms) trainer() string {
 	if t.Trainer == "" {

@@ -102,7 +102,11 @@ func scoreInSteps(p *outside.Program, s *outside.Session, n *model.Network, x, o
 // the trainer is still starting, the trainer is left running and the release is retried later.
 func ProbeNew(ctx context.Context) func(*outside.Session) error {
 	return func(s *outside.Session) error {
-		ctx, cancel := context.WithTimeout(ctx, predictionTimeout)
+		limit := predictionTimeout
+		if s.HasTextLabel() { // a language model rarely loads that quickly
+			limit = scoreStepTimeout
+		}
+		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		return s.Probe(ctx)
 	}

@@ -53,7 +53,7 @@ func (s *source) readExternal(j *job.Description, stderr io.Writer) ([]byte, err
 func (s *source) decideImport(
 	j *job.Description, m model.Model, view *schemas.Schema, stderr io.Writer,
 ) {
-	if view == nil || j.Publish == jobspec.PublishNone {
+	if view == nil || j.Publish == jobspec.PublishNone || schemas.HasTextLabel(view) {
 		return
 	}
 	m.Schema = view

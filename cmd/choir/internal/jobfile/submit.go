@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
@@ -35,7 +36,9 @@ func (s *Submission) Submit(
 		return client.JobError(s.Spec.Name, err)
 	}
 	if settings, err := jobspec.Settings(s.Spec); err == nil {
-		if caveat := protect.Of(settings.Privacy).Caveat(reply.Name); caveat != "" {
+		// A text label cannot have differential privacy, and gets a warning of its own.
+		caveat := protect.Of(settings.Privacy).Caveat(reply.Name)
+		if caveat != "" && !schemas.HasTextLabel(s.schema) {
 			fmt.Fprintln(stderr, "choir:", caveat)
 		}
 		if settings.Privacy.Protects() && s.schema != nil {

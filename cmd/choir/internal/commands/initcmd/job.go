@@ -27,7 +27,11 @@ func (j jobPlan) masked() bool { return !j.plain && j.parties >= minMaskedPartie
 
 // file returns the contents of job.yaml.
 func (j jobPlan) file() []byte {
-	text := fmt.Appendf(nil, `# Trains the default model; see docs/reference/defaults.md.
+	trains := "the default model; see docs/reference/defaults.md"
+	if schemas.HasTextLabel(j.schema) {
+		trains = "a language model; see " + schemas.LanguageGuide
+	}
+	text := fmt.Appendf(nil, `# Trains %s.
 name: %q
 schema: %s
 purpose: %q
@@ -35,10 +39,15 @@ purpose: %q
 parties: %d
 # Interval between runs. Each run retrains the model with the rows that nodes have imported since.
 every: 24h
-%s`, names.Display(j.schema.Name), shopsfile.Schema, j.purpose, j.parties, job.RoutineLines)
+%s`, trains, names.Display(j.schema.Name), shopsfile.Schema, j.purpose, j.parties,
+		job.RoutineLines)
 	if j.masked() {
 		text = append(text, "# Secure aggregation. Invited nodes refuse jobs without it.\n"+
 			"privacy: {updates: masked}\n"...)
+	}
+	if schemas.HasTextLabel(j.schema) {
+		text = append(text, "# Write this file with python3 -m choir.language BASE --save FILE.\n"+
+			"architecture: {name: external, model: start.safetensors}\n"...)
 	}
 	if schemas.IsForecast(j.schema) {
 		text = append(text, "# Trees follow the trend of a series.\narchitecture: {name: trees}\n"...)

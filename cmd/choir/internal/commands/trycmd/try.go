@@ -109,6 +109,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		defer fmt.Fprint(t.Err, ending)
 	}
 	chain, err := rowsfile.DraftShared(t, shops, from)
+	if err == nil {
+		err = schemas.CheckBuiltinLabel(chain.Schema)
+	}
 	if err != nil || c.DryRun {
 		return err
 	}
