@@ -1,11 +1,10 @@
 """Fine-tunes a language model on three real nodes, and compares it with simple baselines.
 
     pip install '.[language]' openai pandas scikit-learn
-    python3 bench/replies.py ./choir coffee-replies
+    python3 bench/replies.py ./choir examples/replies
 
-The folder has train.csv and test.csv, with the columns shop, question and reply; see
-docs/explanation/measurements.md. The job is masked and has the default settings, except for its
-three rounds. Each node also trains alone for as many steps. Losses are computed here with plain peft
+The job is masked and has the default settings, except for its three rounds.
+Each node also trains alone for as many steps. Losses are computed here with plain peft
 from the exported folders, and replies come from the first node through the openai client.
 """
 
@@ -58,30 +57,22 @@ class Federation(Site):
         self.callback(process.wait)
         self.callback(process.terminate)
 
-    def until(self, *words: str) -> str:
-        """Repeats a command until it succeeds."""
-        for _ in range(100):
-            try:
-                return self.run(*words)
-            except SystemExit:
-                time.sleep(.2)
-        return self.run(*words)
-
     def train(self, shops: list[pd.DataFrame], job: dict[str, Any], to: Path) -> dict[str, Any]:
         """Runs the job, exports its release, and returns the release's description."""
-        self.serve("coordinator", "c1", {"cluster": "cafe", "address": f"127.0.0.1:{free_port()}"},
-                   "--bootstrap")
+        self.serve("coordinator", "c1", {"cluster": "cafe", "address": f"127.0.0.1:{free_port()}",
+                                         "health": f"127.0.0.1:{free_port()}"}, "--bootstrap")
+        self.run("coordinator", "ready", "--config", "c1.yaml", "--wait", "1m")
         trainer = [sys.executable, "-m", "choir.language", self.base]
         subprocess.run([*trainer, "--save", "start.safetensors"], cwd=self.home, check=True)
         pd.concat(shops).to_csv(self.home / "replies.csv", index=False)
         (self.home / "schema.yaml").write_text(
             self.run("data", "schema", "--draft", "replies.csv", "--label", "reply", "--kind", "reply=text"))
         for i, rows in enumerate(shops):
-            self.until("token", "create", "--out", f"n{i}.token")
+            self.run("token", "create", "--out", f"n{i}.token")
             self.ports.append(free_port())
-            self.serve("node", f"n{i}", {"http": f"127.0.0.1:{self.ports[i]}", "trainer": {"command": trainer}},
-                       "--join-file", f"n{i}.token")
-            self.until("node", "ready", "--config", f"n{i}.yaml")
+            self.serve("node", f"n{i}", {"http": f"127.0.0.1:{self.ports[i]}", "trainer": {"command": trainer},
+                                         "health": f"127.0.0.1:{free_port()}"}, "--join-file", f"n{i}.token")
+            self.run("node", "ready", "--config", f"n{i}.yaml", "--wait", "1m")
             for part, some in (("train", training(rows)), ("validation", validation(rows))):
                 some.to_csv(self.home / f"{part}.csv", index=False)
                 self.run("data", "import", "--config", f"n{i}.yaml", "--schema", "schema.yaml",
@@ -181,7 +172,7 @@ def main() -> None:
     out = args.out.resolve()
     out.mkdir(exist_ok=True)
     test = pd.read_csv(args.folder / "test.csv")
-    shops = [rows for _, rows in pd.read_csv(args.folder / "train.csv").groupby("shop")][:3]
+    shops = [pd.read_csv(path) for path in sorted(args.folder.glob("shop*.csv"))]
     asked = test.head(args.replies)
 
     with Federation(args.choir, args.base) as site:

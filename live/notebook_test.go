@@ -32,7 +32,12 @@ func usePython(t *testing.T, libraries string) string {
 // followWithPython runs the sh and python blocks of a page, and checks the output that it quotes.
 func (s *site) followWithPython(t *testing.T, page, libraries string) {
 	t.Helper()
-	steps := stepsOf(t, pythonBlock.ReplaceAllString(read(t, "../docs/"+page+".md"),
+	s.followTextWithPython(t, read(t, "../docs/"+page+".md"), libraries)
+}
+
+func (s *site) followTextWithPython(t *testing.T, text, libraries string) {
+	t.Helper()
+	steps := stepsOf(t, pythonBlock.ReplaceAllString(text,
 		"```sh\npython3 - <<'END'\n${1}END\n```"))
 	blocks := []string{usePython(t, libraries)}
 	for _, step := range steps {

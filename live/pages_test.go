@@ -55,7 +55,7 @@ func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
 	script += "\nfor job in $(jobs -p); do kill $job; done\nwait\n"
 	write(t, s.path(name+".sh"), script)
 	p := spawn(t, name, s.dir, s.env(), "bash", name+".sh")
-	if code := p.wait(t, tier.Timeout); code != 0 {
+	if code := p.wait(t, max(s.patience, tier.Timeout)); code != 0 {
 		t.Fatalf("%s ended with exit code %d", name, code)
 	}
 	return p.log.String()

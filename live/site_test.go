@@ -19,6 +19,8 @@ import (
 // site is a directory with a copy of deploy/local on free ports, and the processes that were
 // started in it.
 type site struct {
+	patience time.Duration // for a page that takes longer than tier.Timeout
+
 	t     testing.TB
 	dir   string
 	ports map[string]string // port in deploy/local → port here

@@ -16,6 +16,7 @@ install_program() {
   npm) have npm node || apt_install nodejs npm ;;
   python-*) install_environment "${1#python-}" ;;
   encoders) in_python libraries fetch_encoders ;;
+  language-model) in_python libraries fetch_language_model ;;
   jdk) have javac || apt_install default-jdk-headless ;;
   maven) have mvn || apt_install maven ;;
   aapt) have aapt2 || apt_install aapt ;;

@@ -1,7 +1,7 @@
 # Environments with Python's libraries.
 
 # The sections of .ci/requirements.txt. A variable may name a Python that already has a section's
-# libraries. Only the stages python, graphs and encoders use it.
+# libraries. Only the stages python, graphs, encoders and language use it.
 environments=(libraries flower oldest-flower mlflow)
 given_libraries=${CHOIR_PYTHON:-}
 unset CHOIR_PYTHON
@@ -67,4 +67,11 @@ in_python() (
 given_offline=${HF_HUB_OFFLINE:-0}
 fetch_encoders() {
   HF_HUB_OFFLINE=$given_offline "$CHOIR_PYTHON" internal/textencoder/testdata/published.py fetch
+}
+
+# fetch_language_model does the same for the base model of docs/how-to/language-models.md.
+fetch_language_model() {
+  HF_HUB_OFFLINE=$given_offline "$CHOIR_PYTHON" -c 'import huggingface_hub as h
+h.snapshot_download("HuggingFaceTB/SmolLM2-135M-Instruct",
+                    allow_patterns=["*.json", "*.safetensors", "*.txt", "*.jinja"])'
 }

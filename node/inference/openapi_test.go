@@ -236,6 +236,14 @@ func checkOperation(t *testing.T, page *described, o operation, method, path str
 		switch {
 		case strings.HasSuffix(path, "/infer"):
 			c.body = nodetest.Request
+		case path == chatPath:
+			c.body = chatBody(name, "")
+			serveTexts(t, s, echo)
+			if name == "again" {
+				s.generations.Store(maxGenerations)
+			} else if name == "no store" {
+				s.models()["toy"].model.External.Generate = nil
+			}
 		case strings.HasSuffix(path, "/scores"):
 			c.body = fmt.Sprintf(`{"model":%q}`, s.models()["toy"].digest)
 		case strings.HasSuffix(path, "/skew"):

@@ -89,12 +89,13 @@ const (
 	Web             Suite = "web"             // needs the npm package and the demos' models
 	Encoders        Suite = "encoders"        // needs published text encoders
 	Graphs          Suite = "graphs"          // exports full-size models with Python libraries
+	Language        Suite = "language"        // needs a published language model
 )
 
 var (
 	ciSuites   = []Suite{Long, Programs, Python, Flower, MLflow, Upgrade}
 	fullSuites = []Suite{Soak, Guides, Limits, Scale, Network, Idle, Quality, Datasets, Disks,
-		Deploy, Processors, Library, Packages, Microcontroller, Web, Encoders, Graphs}
+		Deploy, Processors, Library, Packages, Microcontroller, Web, Encoders, Graphs, Language}
 )
 
 // Suites returns all suites.
