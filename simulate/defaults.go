@@ -22,6 +22,7 @@ func Resolve(x Experiment, cfg RunConfig) (Experiment, error) {
 		err = t.load()
 	}
 	if err == nil {
+		t.loadIfTextLabel()
 		err = t.applyDefaults()
 	}
 	if err != nil {
@@ -60,11 +61,15 @@ func architectureForShape(d *dataset.Dataset) string {
 // needed.
 func (t *trial) applyDefaults() (err error) {
 	x := t.exp
+	if x.Rounds == NoRounds {
+		x.Rounds = 1 // gives the defaults of any run whose rounds are set
+		defer func() { x.Rounds, t.rounds = NoRounds, 0 }()
+	}
 	if x.infersArchitecture() && x.Data.Path != "" && x.Data.Schema == "" {
 		x.Architecture.Name = architectureForShape(t.data)
 	}
 	var schema *schemas.Schema
-	if x.usesSchemaDefaults() {
+	if x.usesSchemaDefaults() || t.hasTextLabel() {
 		schema = t.data.Schema
 	}
 	if t.data != nil {

@@ -194,15 +194,18 @@ func (t *trial) compareRound(ctx context.Context, round int, params []float32) (
 	}
 	v.Curve, v.Models.Last, v.Blind = append(v.Curve, p), slices.Clone(params), blind
 	if p.Examples > 0 {
-		t.result.Validation = append(t.result.Validation, toValidation(p))
+		t.result.Validation = append(t.result.Validation, t.toValidation(p))
 	}
 	return ends, nil
 }
 
-func toValidation(p stopping.Point) Validation {
+func (t *trial) toValidation(p stopping.Point) Validation {
 	v := Validation{Round: int(p.Round), Loss: float64(p.Loss) / 1e6}
 	if p.Values[0] != task.Unknown {
 		v.Value = new(float64(p.Values[0]) / 1e6)
+		if t.hasTextLabel() {
+			v.Loss = *v.Value // per token, like the test loss; p.Loss is a mean over rows
+		}
 	}
 	return v
 }
@@ -234,7 +237,7 @@ func (t *trial) selectFinalModel(ctx context.Context) (err error) {
 	}
 	r.ReleasedRound = int(chosen.Round)
 	if chosen.Examples > 0 {
-		r.Validated = new(toValidation(chosen))
+		r.Validated = new(t.toValidation(chosen))
 	}
 	trend, evidence := stopping.TrendOf(t.task(), t.stop.Pools(v.Curve))
 	if note := trend.Note(evidence, "increase rounds"); note != "" &&

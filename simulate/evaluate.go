@@ -45,6 +45,9 @@ func (t *trial) evaluate(ctx context.Context, round int, params []float32) (Meas
 	if t.exp.usesTrainerData() {
 		return t.evaluateTrainerData(ctx, round, params)
 	}
+	if t.hasTextLabel() {
+		return t.evaluateTexts(ctx, params)
+	}
 	set, network, evalTask := &t.data.Test, t.algorithm.Network, t.task()
 	if t.defersMetrics() && t.data.LabelKind() != schemas.Numeric && t.trainers == nil {
 		evalTask = nil // its metrics can take longer than a built-in model's round

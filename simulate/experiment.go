@@ -38,8 +38,9 @@ type Experiment struct {
 	Settings map[string]any `json:"settings,omitempty" yaml:"settings"`
 
 	// Maximum number of rounds. The default is 20, except that an experiment that uses a job's
-	// default settings runs as many rounds as that job would.
-	Rounds    int       `json:"rounds,omitempty" yaml:"rounds" usual:"20"`
+	// default settings runs as many rounds as that job would. With 0 in a file (NoRounds in Go),
+	// the run only evaluates the initial model.
+	Rounds    int       `json:"rounds,omitempty" yaml:"rounds" usual:"20" zero:"explicit"`
 	StopEarly StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	// Which round's model is the result: last (the default) or best.
 	Release    string             `json:"release,omitempty" yaml:"release"`
@@ -120,8 +121,8 @@ func (x *Experiment) check() error {
 	switch e := &x.Evaluation; {
 	case x.Recommend == model.RecommendBaskets, x.Recommend == model.RecommendEvents:
 		return basket.ErrNeedsLog
-	case x.Rounds < 0 || x.Rounds > maxRounds:
-		return setting.Errorf("rounds", " is %d; expected 1 to %d", x.Rounds, maxRounds)
+	case x.Rounds < 0 && x.Rounds != NoRounds || x.Rounds > maxRounds:
+		return setting.Errorf("rounds", " is %d; expected 0 to %d", x.Rounds, maxRounds)
 	case !(x.Target.Accuracy >= 0 && x.Target.Accuracy <= 1):
 		return setting.Errorf("target.accuracy", " is %v; expected 0 to 1", x.Target.Accuracy)
 	case e.Every < 0 || e.Every > maxRounds:

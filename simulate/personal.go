@@ -74,6 +74,8 @@ func (t *trial) evaluateOwnModels(ctx context.Context, last bool) error {
 		"no node uses; to evaluate the nodes' own models, "
 	switch {
 	case t.holdout == nil && !t.hasPersonalLayers():
+	case t.hasTextLabel():
+		t.warn("the loss is that of the federated model without the nodes' personal tensors")
 	case t.result.Fidelity != Math:
 		t.warn(unused + "use the math fidelity")
 	case t.holdout == nil && t.exp.usesTrainerData():

@@ -1,6 +1,8 @@
 package simulate
 
 import (
+	"slices"
+
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
@@ -37,7 +39,7 @@ type privacyMechanism interface {
 // planPrivacy calibrates the experiment's noise and selects its privacy mechanism.
 func (t *trial) planPrivacy() (err error) {
 	t.privacy = noPrivacy{}
-	t.exp.Privacy, err = protect.Plan(t.exp.Privacy, t.rounds)
+	t.exp.Privacy, err = protect.Plan(t.exp.Privacy, max(t.rounds, 1))
 	if err != nil || !t.exp.Privacy.Protects() {
 		return err
 	}
@@ -74,15 +76,23 @@ func (t *dpSGD) protect(node int, work *fedavg.Work) {
 func (t *dpSGD) spent() (s *PrivacySpent, err error) {
 	p := t.exp.Privacy
 	s, events := &PrivacySpent{Delta: p.Delta, NoiseMultiplier: p.NoiseMultiplier},
-		protect.Events(p, t.result.Rounds)
-	t.warnOfNoise()
+		t.events(p)
+	if t.rounds > 0 {
+		t.warnOfNoise()
+	}
 	if s.Epsilon, err = dp.RDP(p.Delta, events...); err == nil {
 		s.EpsilonPLD, err = dp.PLD(p.Delta, events...)
 	}
 	if alone := mechanism.WithoutPeers(p); alone.NoiseMultiplier != p.NoiseMultiplier && err == nil {
-		s.Alone, err = dp.RDP(p.Delta, protect.Events(alone, t.result.Rounds)...)
+		s.Alone, err = dp.RDP(p.Delta, t.events(alone)...)
 	}
 	return s, err
+}
+
+// events returns what the run has spent. A run without rounds has spent only its statistics.
+func (t *dpSGD) events(p fedavg.Privacy) []dp.Event {
+	return slices.DeleteFunc(protect.Events(p, t.result.Rounds),
+		func(e dp.Event) bool { return e.Steps == 0 })
 }
 
 // warnOfNoise adds a note to the result if there are too few rows for the amount of noise.

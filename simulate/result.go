@@ -27,8 +27,12 @@ type Result struct {
 	Diverged string `json:"diverged,omitempty"`
 
 	// Chance is true if the final model is no better than a baseline that predicts the class
-	// frequencies.
+	// frequencies. For a text label, it is true if training did not lower BaselineLoss. It is
+	// false if the run has no rounds.
 	Chance bool `json:"chance,omitempty"`
+	// BaselineLoss is the initial model's loss, which Series also has as round 0. It is nil unless
+	// the label is a text. Such a label has no accuracy: it is 0 here, and null in JSON.
+	BaselineLoss *float64 `json:"baseline_loss,omitempty"`
 
 	// Figures holds the task's metrics for the final model on the test set, by name.
 	Figures map[string]float64 `json:"figures,omitempty"`
@@ -77,6 +81,9 @@ func (r *Result) Ended() bool { return len(r.Series) > 0 && r.Diverged == "" }
 // rather than zero.
 func (r Result) MarshalJSON() ([]byte, error) {
 	type plain Result
+	if r.BaselineLoss != nil {
+		return r.marshalLosses()
+	}
 	if r.Ended() {
 		return json.Marshal(plain(r))
 	}
@@ -87,6 +94,27 @@ func (r Result) MarshalJSON() ([]byte, error) {
 			Loss     *float64 `json:"loss"`
 		} `json:"final"`
 	}{plain: plain(r)})
+}
+
+// marshalLosses is MarshalJSON for a text label, whose accuracies are null.
+func (r Result) marshalLosses() ([]byte, error) {
+	type plain Result
+	type lossOnly struct {
+		Measurement
+		Accuracy *float64 `json:"accuracy"`
+	}
+	out := struct {
+		plain
+		Final  map[string]any `json:"final"`
+		Series []lossOnly     `json:"series"`
+	}{plain: plain(r), Final: map[string]any{"accuracy": nil, "loss": nil}}
+	if r.Ended() {
+		out.Final["loss"] = r.Final.Loss
+	}
+	for _, m := range r.Series {
+		out.Series = append(out.Series, lossOnly{Measurement: m})
+	}
+	return json.Marshal(out)
 }
 
 // Measured holds a model's metrics on the test set.

@@ -60,7 +60,7 @@ func (t *trial) warnIfUnchanged() {
 	changed := slices.ContainsFunc(r.Series, func(m Measurement) bool {
 		return m.ModelDigest != r.ModelDigest
 	})
-	if !changed && slices.Equal(t.lastModel, t.initialParams()) {
+	if t.rounds > 0 && !changed && slices.Equal(t.lastModel, t.initialParams()) {
 		r.Notes = appendNew(r.Notes, stopping.UnchangedNote)
 	}
 }
@@ -84,7 +84,7 @@ func (t *trial) finishDetails(p *Point) {
 	}
 	d := t.details
 	d.Round, t.details = p.Round, RoundDetails{}
-	if p.Round == 1 {
+	if p.Round == min(1, t.rounds) {
 		// Notes about the experiment's settings belong to the first round.
 		for _, note := range r.Notes {
 			d.Warnings = appendNew(d.Warnings, note)

@@ -99,7 +99,7 @@ type RunConfig struct {
 }
 
 // Point is the state of a run after a round. Accuracy and Loss are NaN if the round was not
-// evaluated.
+// evaluated. Accuracy is also NaN if the label is a text.
 type Point struct {
 	Round    int
 	Accuracy float64
@@ -148,11 +148,7 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	defer t.trainers.close()
 	t.start = time.Now()
 	t.cfg.Stage("training")
-	rounds := t.runMath
-	if t.result.Fidelity == System {
-		rounds = t.runSystem
-	}
-	err = t.keepAfterFailure(rounds(ctx))
+	err = t.keepAfterFailure(t.runRounds(ctx))
 	t.result.Version = moduleVersion(debug.ReadBuildInfo())
 	if err != nil {
 		t.result.recordDivergence(err)
@@ -160,13 +156,16 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	}
 	r := t.timedResult()
 	t.warnIfUnchanged()
-	if t.resumedRound() < t.rounds {
+	if t.resumedRound() < max(t.rounds, 1) {
 		t.trainers.addMetricsTo(r)
 	}
-	if !x.usesTrainerData() {
+	if t.hasTextLabel() {
+		r.Figures = map[string]float64{"loss": r.Final.Loss}
+		r.Chance = t.rounds > 0 && !t.hasPersonalLayers() && r.Final.Loss >= *r.BaselineLoss
+	} else if !x.usesTrainerData() {
 		r.Figures, err = t.finalMetrics(ctx)
 		// With personal layers, no node uses the federated model as it is.
-		r.Chance = !t.hasPersonalLayers() && t.atChanceLevel(r.Figures)
+		r.Chance = t.rounds > 0 && !t.hasPersonalLayers() && t.atChanceLevel(r.Figures)
 	}
 	if r.Figures != nil {
 		r.Decides = t.task().Figures()[0].Key
@@ -255,6 +254,9 @@ func (t *trial) finishRound(
 	}
 	if measured {
 		p.Accuracy, p.Loss, p.AUC = m.Accuracy, m.Loss, m.AUC
+		if t.hasTextLabel() {
+			p.Accuracy = math.NaN()
+		}
 		t.recordMeasurement(&p, m)
 	}
 	if t.cfg.Progress != nil {

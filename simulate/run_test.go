@@ -149,7 +149,7 @@ func TestExperimentsAreRefused(t *testing.T) {
 		change func(*Experiment)
 		want   string
 	}{
-		{func(x *Experiment) { x.Rounds = -1 }, "rounds is -1; expected 1 to 1000000"},
+		{func(x *Experiment) { x.Rounds = -1 }, "rounds is -1; expected 0 to 1000000"},
 		{func(x *Experiment) { x.Target.Accuracy = 80 }, "target: accuracy is 80; expected 0 to 1"},
 		{func(x *Experiment) { x.Evaluation.Every = -2 }, "evaluation: every is -2; expected 1 to"},
 		{func(x *Experiment) { x.Evaluation.RoundsTo = []float64{.5, 75} },

@@ -57,6 +57,8 @@ func (p Point) MarshalJSON() ([]byte, error) {
 	}
 	if !math.IsNaN(p.Accuracy) {
 		l.Accuracy, l.Loss = &p.Accuracy, &p.Loss
+	} else if p.Loss > 0 { // a text label has only a loss
+		l.Loss = &p.Loss
 	}
 	return json.Marshal(l)
 }
@@ -76,8 +78,11 @@ func (p *Point) UnmarshalJSON(b []byte) error {
 	if l.Metrics != nil || l.Warnings != nil {
 		p.Details = &RoundDetails{l.Round, l.Metrics, l.Warnings}
 	}
-	if l.Accuracy != nil && l.Loss != nil {
-		p.Accuracy, p.Loss = *l.Accuracy, *l.Loss
+	if l.Loss != nil {
+		p.Loss = *l.Loss
+		if l.Accuracy != nil {
+			p.Accuracy = *l.Accuracy
+		}
 	}
 	return nil
 }

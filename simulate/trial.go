@@ -104,8 +104,8 @@ func newEmptyTrial(x Experiment, cfg RunConfig) *trial {
 
 func newTrial(x Experiment, cfg RunConfig) (*trial, error) {
 	t := newEmptyTrial(x, cfg)
-	for _, step := range []func() error{t.check, t.load, t.applyDefaults, t.makeFeatures,
-		t.partitionData,
+	for _, step := range []func() error{t.check, t.load, t.checkTextLabel, t.applyDefaults,
+		t.makeFeatures, t.partitionData,
 		t.planPrivacy, t.setUpTrainers, t.buildAlgorithm, t.setUpAggregator, t.reserveExamples,
 		t.checkPopulation, t.setUpValidator,
 		func() error { return t.privacy.runStatisticsRound() }, t.setUpAttack,

@@ -7,6 +7,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/eval"
 	"choir.example/simulate/partition"
 )
 
@@ -30,6 +31,9 @@ func (t *trial) partitionValidation() ([]validationSet, error) {
 	d.Statistics.RowLabels(d.ValidationRows, y)
 	for i, node := range t.nodesOf(y, d.ValidationOwners) {
 		s := &sets[node]
+		if t.hasTextLabel() && len(s.rows) == eval.MaxScoredRows {
+			continue // a real node's trainer scores no more
+		}
 		s.rows = append(s.rows, d.ValidationRows[i])
 		if d.ValidationHas != nil {
 			s.has = append(s.has, d.ValidationHas[i])

@@ -293,7 +293,7 @@ func exists(path string) bool {
 func (d *Dataset) Examples() partition.Examples {
 	x := partition.Examples{Labels: make([]int32, d.Train.Len()), Classes: 1, Columns: d.Columns,
 		Natural: d.Natural}
-	if d.Train.Targets == 1 && d.LabelKind() != schemas.Numeric {
+	if d.Train.Targets == 1 && d.LabelKind() != schemas.Numeric && d.LabelKind() != schemas.Text {
 		x.Classes = max(d.Train.Classes, 2)
 		for i, y := range d.Train.Y {
 			x.Labels[i] = int32(y)

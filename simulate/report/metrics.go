@@ -45,7 +45,8 @@ func (r *Run) finalMetrics(average int) map[string]float64 {
 	delete(all, "log_loss") // the same as loss
 	for name := range all {
 		rounds, values := r.series(name)
-		if from, _ := slices.BinarySearch(rounds, f.Rounds-average+1); average > 1 && from < len(rounds) {
+		from, _ := slices.BinarySearch(rounds, max(f.Rounds-average+1, 1))
+		if average > 1 && from < len(rounds) {
 			all[name], _ = eval.MeanStdDev(values[from:])
 		}
 	}
@@ -168,7 +169,7 @@ func (r *Report) Classifies() bool {
 
 func (r *Run) classifies() bool {
 	_, ok := r.Result.Figures["accuracy"]
-	return ok || r.Result.Figures == nil
+	return ok || r.Result.Figures == nil && r.Result.BaselineLoss == nil
 }
 
 // OnlyLoss reports whether the runs use external trainers that report a loss but no accuracy.
@@ -179,7 +180,7 @@ func (r *Report) OnlyLoss() bool {
 
 func (r *Run) onlyLoss() bool {
 	_, ok := r.Result.Figures["loss"]
-	return ok && len(r.Result.Figures) == 1
+	return ok && len(r.Result.Figures) == 1 || r.Result.BaselineLoss != nil
 }
 
 // Other returns the named metric's mean and range across the setup's runs, which differ in their

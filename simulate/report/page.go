@@ -98,8 +98,12 @@ func (r *Report) Best() (best *Setup) {
 }
 
 // Guess returns a sentence that states the baseline accuracy, which is achieved by always
-// predicting the most common label. It returns "" if the label distribution is unknown.
+// predicting the most common label. It returns "" if the label distribution is unknown. For a text
+// label, the sentence states the initial model's loss.
 func (s *Setup) Guess() (words string) {
+	if loss := s.Runs[0].Result.BaselineLoss; loss != nil {
+		return "The untuned model (round 0) has a loss of " + format.Metric(*loss)
+	}
 	if p := s.Runs[0].Picture; p != nil {
 		if name, share := p.Commonest(); share > 0 {
 			return fmt.Sprintf("Always predicting \u201c%s\u201d gives an accuracy of about %s",

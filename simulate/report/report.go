@@ -140,6 +140,9 @@ func flatten(
 	if l := x.Fleet.Liars; l.Attack != "" && l.Nodes == 0 && l.Share == 0 {
 		values["fleet.liars.share"] = "0" // the JSON encoding omits it
 	}
+	if x.Rounds == simulate.NoRounds {
+		values["rounds"] = "0"
+	}
 	for key, value := range values {
 		if value == fmt.Sprint(setting.Negligible) && !strings.Contains(key, "settings.") {
 			values[key] = "0"

@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"choir.example/simulate"
@@ -11,7 +12,7 @@ import (
 // Rounds returns the run's points for a CSV file. It adds the final model's metrics to that model's
 // round, and the warnings that belong to no round to the last one.
 func (r *Run) Rounds() []simulate.Point {
-	points, rounds := slices.Clone(r.Points), map[string][]int{}
+	points, rounds := slices.Concat(r.initialPoint(), r.Points), map[string][]int{}
 	late := slices.DeleteFunc(r.warnings(rounds), func(w string) bool { return rounds[w] != nil })
 	for i, p := range points {
 		d := *cmp.Or(p.Details, &simulate.RoundDetails{Round: p.Round})
@@ -26,6 +27,23 @@ func (r *Run) Rounds() []simulate.Point {
 		points[i].Details = &d
 	}
 	return points
+}
+
+// initialPoint returns the point of round 0, if the run evaluated its initial model.
+func (r *Run) initialPoint() []simulate.Point {
+	f := r.Result
+	if len(f.Series) == 0 || f.Series[0].Round != 0 {
+		return nil
+	}
+	m := f.Series[0]
+	p := simulate.Point{Accuracy: m.Accuracy, Loss: m.Loss, AUC: m.AUC, Digest: m.ModelDigest}
+	if f.BaselineLoss != nil {
+		p.Accuracy = math.NaN()
+	}
+	if len(f.Details) > 0 && f.Details[0].Round == 0 {
+		p.Details = &f.Details[0]
+	}
+	return []simulate.Point{p}
 }
 
 // taskMetrics returns the final model's metrics other than those that every point has.

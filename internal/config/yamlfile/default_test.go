@@ -17,7 +17,7 @@ func TestZeroIsRefusedWhereItMeansDefault(t *testing.T) {
 		"partition.variance": "", "strategy.beta1": "",
 		"compression.bits": "24", "evaluation.every": "1",
 		"fleet.liars.scale": "which depends on the attack", "local.optimiser.momentum": "",
-		"robust.radius": "the median in each round", "rounds": "20",
+		"robust.radius": "the median in each round", "rounds": "",
 		"fleet.availability.zones": "24", "fleet.least": "1",
 		"partition.nodes": "10, or one node per distinct value",
 		"robust.root":     "100, or all public rows of a job",

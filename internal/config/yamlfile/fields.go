@@ -10,6 +10,7 @@ type Field struct {
 	Key         string
 	ZeroDefault string // the default that is used if the field is 0; empty if 0 is taken literally
 	ZeroValid   bool   // an explicit 0 is stored as setting.Negligible
+	ZeroInt     bool   // an explicit 0 is stored as setting.ExplicitZeroInt
 	Value       reflect.Value
 }
 
@@ -26,8 +27,9 @@ func Fields(v reflect.Value) (fields []Field) {
 		case key == "" && f.Anonymous:
 			fields = append(fields, Fields(v.Field(i))...)
 		case key != "" && key != "-":
+			zero := f.Tag.Get("zero")
 			fields = append(fields,
-				Field{key, f.Tag.Get("usual"), f.Tag.Get("zero") == "valid", v.Field(i)})
+				Field{key, f.Tag.Get("usual"), zero == "valid", zero == "explicit", v.Field(i)})
 		}
 	}
 	return fields

@@ -174,6 +174,8 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 func (w decoder) checkZero(key string, n *yaml.Node, f Field) error {
 	switch {
 	case !f.Value.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0:
+	case f.ZeroInt:
+		f.Value.SetInt(setting.ExplicitZeroInt)
 	case f.ZeroValid:
 		f.Value.SetFloat(setting.Negligible)
 	case f.ZeroDefault == setting.NoDefault:

@@ -115,7 +115,8 @@ func nodeOfFields(v reflect.Value) *yaml.Node {
 	for _, f := range Fields(v) {
 		value := nodeOf(f.Value)
 		if f.ZeroDefault == setting.NoDefault && setting.IsExplicitZero(f.Value.Float()) ||
-			f.ZeroValid && f.Value.Float() == setting.Negligible {
+			f.ZeroValid && f.Value.Float() == setting.Negligible ||
+			f.ZeroInt && f.Value.Int() == setting.ExplicitZeroInt {
 			value = &yaml.Node{Kind: yaml.ScalarNode, Value: "0"}
 		}
 		if value != nil {

@@ -203,4 +203,9 @@ func (cfg *RunConfig) notef(format string, args ...any) {
 }
 
 // Rounds returns the maximum number of rounds of an experiment.
-func Rounds(x *simulate.Experiment) int { return cmp.Or(x.Rounds, simulate.DefaultRounds) }
+func Rounds(x *simulate.Experiment) int {
+	if x.Rounds == simulate.NoRounds {
+		return 0
+	}
+	return cmp.Or(x.Rounds, simulate.DefaultRounds)
+}

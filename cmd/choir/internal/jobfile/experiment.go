@@ -66,6 +66,10 @@ func readExperimentJob(
 func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 	j := job.FromExperiment(x)
 	j.Schema = x.Data.Schema
+	if x.Rounds == simulate.NoRounds {
+		return j, setting.Errorf("rounds", " is 0, so the experiment only evaluates its initial "+
+			"model; to submit it as a job, remove the key or set at least 1")
+	}
 	if err := cmp.Or(setting.CheckRange("rounds", float64(x.Rounds), 0, 1e6),
 		setting.CheckRange("stop_early.patience", float64(x.StopEarly.Patience), 0, 1e6)); err != nil {
 		return j, err

@@ -42,6 +42,10 @@ func (t *tracker) start(begun bool) {
 	// secrets.
 	x.Trainer = simulate.TrainerSettings{}
 	x.Strategy.Command, x.Strategy.Dir = nil, "" // likewise for an external strategy
+	if x.Rounds == simulate.NoRounds {
+		x.Rounds = 0 // which x's settings omit
+		t.run.Settings(map[string]any{"rounds": 0})
+	}
 	t.run.Settings(x)
 	t.run.Settings(map[string]any{"fidelity": t.fidelity})
 }

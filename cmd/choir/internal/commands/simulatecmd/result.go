@@ -30,6 +30,9 @@ func printRun(w io.Writer, run report.Run, dir string) error {
 		for _, m := range sampleRounds(r.Series) {
 			table.Add(m.Round, format.Metric(m.Loss))
 		}
+		if r.ReleasedRound > 0 {
+			table.Add(fmt.Sprintf("result (%d)", r.ReleasedRound), format.Metric(r.Final.Loss))
+		}
 	} else if !all.Classifies() {
 		table = cli.NewTable("METRIC", "VALUE")
 		for _, name := range slices.Sorted(maps.Keys(r.Figures)) {
@@ -123,6 +126,10 @@ func printNotes(w io.Writer, r *simulate.Result) {
 			"validation rows\n",
 			r.ReleasedRound)
 	}
+	if r.BaselineLoss != nil {
+		fmt.Fprintf(w, "\nbaseline: the untuned model (round 0) has a loss of %s\n",
+			format.Metric(*r.BaselineLoss))
+	}
 	if len(r.Metrics) > 0 {
 		var each []string
 		for _, name := range slices.Sorted(maps.Keys(r.Metrics)) {
@@ -163,12 +170,18 @@ func printNotes(w io.Writer, r *simulate.Result) {
 				"is %.3f\n", p.Alone)
 		}
 	}
+	if r.Rounds == 0 { // advice on training does not apply
+		return
+	}
 	if r.Figures["r2"] < 0 {
 		fmt.Fprintln(w, "\n"+metricfmt.WorseThanMean)
 	}
 	if _, recommends := r.Figures["hr@10"]; r.Chance && recommends {
 		fmt.Fprintln(w, "\nthe model is no better than recommending the most popular items: try more "+
 			"rows, more rounds, or another kind of recommender")
+	} else if r.Chance && r.BaselineLoss != nil {
+		fmt.Fprintln(w, "\nthe model is no better than the untuned model: try another "+
+			"local.learning_rate, or more rounds")
 	} else if r.Chance && r.Privacy != nil {
 		fmt.Fprintln(w, "\nthe model is no better than guessing: try it without differential privacy; "+
 			"if the model then learns, the noise is too high for this number of rows")
@@ -202,11 +215,15 @@ func printCalibration(w io.Writer, metrics map[string]float64) {
 }
 
 // sampleRounds returns up to ten evenly spaced rounds of the series, including the last one.
+// Round 0 comes in addition.
 func sampleRounds(series []simulate.Measurement) (out []simulate.Measurement) {
 	const maxRows = 10
 	n := len(series)
 	if n <= maxRows {
 		return series
+	}
+	if series[0].Round == 0 {
+		return append(series[:1:1], sampleRounds(series[1:])...)
 	}
 	for i := range maxRows {
 		out = append(out, series[(i+1)*n/maxRows-1])

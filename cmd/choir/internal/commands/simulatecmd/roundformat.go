@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/model/task"
 	"choir.example/simulate"
@@ -21,6 +22,9 @@ type roundFormatter struct {
 
 // text formats the metrics of a round.
 func (f roundFormatter) text(p simulate.Point) string {
+	if f.labelKind() == schemas.Text && !math.IsNaN(p.Loss) {
+		return "loss " + format.Metric(p.Loss)
+	}
 	if !f.classifies() {
 		return "metrics are shown at the end"
 	}
@@ -49,6 +53,9 @@ func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
 		maps.Copy(metrics, p.Details.Metrics)
 		delete(metrics, "validation.loss") // logged with the result
 	}
+	if f.labelKind() == schemas.Text {
+		metrics["loss"] = p.Loss
+	}
 	if !f.classifies() {
 		return metrics
 	}
@@ -64,12 +71,17 @@ func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
 // classifies reports whether the experiment's task has an accuracy metric. Per-round metrics are
 // shown only for such tasks.
 func (f roundFormatter) classifies() bool {
-	// The task follows from the schema, which is loaded with the rows. Loading is cheap here,
-	// because the loader has already cached the rows.
-	set, err := f.loader.LoadRows(f.experiment.Data, f.experiment.Seeds[0])
-	if err != nil || set.Schema == nil {
-		return true
-	}
-	return slices.ContainsFunc(task.ByKind(set.Schema.LabelColumn().Kind).Figures(),
+	kind := f.labelKind()
+	return kind == "" || slices.ContainsFunc(task.ByKind(kind).Figures(),
 		func(m task.Figure) bool { return m.Key == "accuracy" })
+}
+
+// labelKind returns the kind of the schema's label, or "" if there is no schema.
+func (f roundFormatter) labelKind() schemas.Kind {
+	// Loading is cheap here, because the loader has already cached the rows.
+	set, err := f.loader.LoadRows(f.experiment.Data, f.experiment.Seeds[0])
+	if err != nil {
+		return ""
+	}
+	return set.LabelKind()
 }

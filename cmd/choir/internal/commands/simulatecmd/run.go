@@ -62,6 +62,8 @@ crashed, add --allow-changed-code.
 --resume --set rounds=N extends a finished or interrupted run. The result is that of a run of N
 rounds. This requires --fidelity math, and noise that does not depend on the number of rounds.
 
+--set rounds=0 evaluates the initial model without training it.
+
 If training diverges, the run stops early with exit code 1. The results of the earlier rounds are
 kept, and --resume does not retry the run.
 
@@ -78,7 +80,10 @@ With -o json, the command prints one object with these keys:
   report: the path of the HTML report
   inputs, version: the SHA-256 of each input, and choir's version
   privacy: epsilon, epsilon_pld, delta and noise_multiplier of a private run
-  chance: true if the last model is no better than guessing by class frequency
+  chance: true if the last model is no better than guessing by class frequency,
+    or, for a text label, than the untuned model
+  baseline_loss: for a text label, the loss of the untuned model, which series
+    has as round 0; losses are then per token, and accuracies are null
   released_round: the round that model_digest and final refer to; this key and
     the next three are set with stop_early or release: best
   validated: that round's metrics on the nodes' validation rows
