@@ -94,11 +94,11 @@ func splitRows(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hol
 	return p
 }
 
-// classes groups rows by class, in class order. If the label is an id or a number, it returns a
-// single group, because there may be too few rows per value.
+// classes groups rows by class, in class order. If the label is an id, a number or a text, it
+// returns a single group, because there may be too few rows per value.
 func classes(s *schemas.Schema, rows []schemas.Row) [][]schemas.Row {
 	label := s.LabelColumn()
-	if label.Kind == schemas.ID || label.Kind == schemas.Numeric {
+	if label.Kind != schemas.Boolean && label.Kind != schemas.Category {
 		return [][]schemas.Row{slices.Clone(rows)}
 	}
 	out := make([][]schemas.Row, max(2, len(label.Categories)))

@@ -30,8 +30,15 @@ func ParseNumber(text string, x *float64) (err error) {
 	return err
 }
 
-// Label returns the row's label: 0 or 1, the index of a category, an id or a number.
-func (r Row) Label(s *Schema) float32 { return float32(r[s.labelPlace()]) }
+// Label returns the row's label: 0 or 1, the index of a category, an id or a number. It returns 0
+// for a text.
+func (r Row) Label(s *Schema) float32 {
+	x := r[s.labelPlace()]
+	if x < 0 && HasTextLabel(s) { // a text begins with its negated length
+		return 0
+	}
+	return float32(x)
+}
 
 // LabelPlace returns the offset of the label in a row.
 func (s *Schema) LabelPlace() int { return s.labelPlace() }

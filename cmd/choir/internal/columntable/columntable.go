@@ -96,7 +96,8 @@ func New(d *infer.Draft, files []infer.Summary, positive string) *Table {
 		} else {
 			c.describeIgnored(d)
 		}
-		if own.Name == s.Label && !schemas.IsEventLog(s) { // an event without an item is not pending
+		// An event without an item is not pending, and texts are never listed.
+		if own.Name == s.Label && !schemas.IsEventLog(s) && !schemas.HasTextLabel(s) {
 			t.Values = labelValues(s.LabelColumn(), own, d.Rows, positive)
 		}
 		t.Columns = append(t.Columns, c)

@@ -15,6 +15,9 @@ func ResolveSchema(
 	ctx context.Context, t *cli.Terminal, path string,
 ) (*schemas.Schema, encoderloader.Files, error) {
 	s, err := rowsfile.ReadSchema(path)
+	if err == nil {
+		err = schemas.CheckBuiltinLabel(s)
+	}
 	if err != nil {
 		return nil, encoderloader.Files{}, err
 	}

@@ -84,6 +84,9 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 				"evaluate its variants")
 	}
 	schema, err := rowsfile.ReadSchema(s.Schema)
+	if err == nil {
+		err = schemas.CheckBuiltinLabel(schema)
+	}
 	if err != nil {
 		return nil, table{}, err
 	}

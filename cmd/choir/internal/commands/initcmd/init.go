@@ -74,7 +74,8 @@ func (c *Command) Run(t *cli.Terminal) error {
 	if err := rowsfile.CheckLabelListed(schema); err != nil {
 		return err
 	}
-	schema.TestSplit, schema.LogPredictions = true, schemas.CanLogPredictions(schema)
+	schema.TestSplit = !schemas.HasTextLabel(schema) // choir node compare cannot run a trainer
+	schema.LogPredictions = schemas.CanLogPredictions(schema)
 	schema.ReplaceGroups = infer.ReplacesGroups(schema)
 	warnings = append(warnings, c.draftWarnings(schema)...)
 	j := jobPlan{schema: schema, parties: cmp.Or(c.Parties, len(drafts)), plain: c.Plain,
