@@ -114,7 +114,7 @@ func (t *trial) setUpTrainers() error {
 		cfg.Env = slices.Concat(cfg.Env, t.cfg.workerEnv(i))
 		p := trainer.New(cfg)
 		p.Output = t.output(fmt.Sprint("trainer-", len(t.trainers.programs)))
-		p.Nodes, p.Trained = t.names, t.trainers.recordMetrics
+		p.Nodes, p.Schema, p.Trained = t.names, t.data.Schema, t.trainers.recordMetrics
 		t.trainers.programs = append(t.trainers.programs, p)
 	}
 	return cfg.Check()
@@ -168,7 +168,6 @@ func (t *trial) withSession(
 		return err
 	}
 	defer s.Close()
-	s.SetSchema(t.data.Schema)
 	s.Settings, s.Reports = t.trainers.settings, true
 	s.Personal = t.trainers.stateOf(node)
 	return use(s)

@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 )
 
 // Config configures an external trainer. It specifies either a command or a socket.
@@ -87,7 +88,10 @@ type Program struct {
 	// Nodes and Trained are used only by experiments, which set them before the first request.
 	// Nodes lists the names of the simulated nodes in order. Trained is a callback that receives
 	// the trainer's metrics after each training request.
-	Nodes   []string
+	Nodes []string
+	// Schema describes the rows of sessions that have no schema, or is nil. Experiments set it,
+	// because their nodes get features instead of rows.
+	Schema  *schemas.Schema
 	Trained func(Caller, ExactMetrics)
 	// If RejectState is set, a training request that returns personal tensors or other state fails
 	// with this error.

@@ -1,6 +1,7 @@
 package trainer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -49,7 +50,7 @@ var errNoTexts = errors.New("the job's rows contain texts, but the process did n
 // SetSchema sets the schema of the session's rows. The schema determines which features the trainer
 // reads as raw text, and may be nil. A session uses the model's schema until SetSchema is called.
 func (s *Session) SetSchema(view *schemas.Schema) {
-	s.texts = nil
+	s.texts, view = nil, cmp.Or(view, s.program.Schema)
 	if view == nil || view.Inputs() != textvalue.Inputs {
 		return
 	}
