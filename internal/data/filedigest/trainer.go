@@ -87,7 +87,8 @@ const NoSourceWarning = "the trainer's Python source was not found, so changes t
 // Python code.
 func LacksSource(command []string, digests map[string]string) bool {
 	for i, word := range command {
-		if filepath.Ext(word) == ".py" && digests[wordKey(i)] != "" {
+		// choir's own trainer is an installed library, like those that any trainer imports.
+		if filepath.Ext(word) == ".py" && digests[wordKey(i)] != "" || word == "choir.language" {
 			return false
 		}
 	}
