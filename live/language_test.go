@@ -16,7 +16,7 @@ import (
 const guideBase = "HuggingFaceTB/SmolLM2-135M-Instruct"
 
 // followLanguageGuide runs the guide on the first rows of each shop, and then compares the node with
-// peft. `setUp` runs first, and `base` replaces the guide's base model.
+// peft, and simulates the job. `setUp` runs first, and `base` replaces the guide's base model.
 func followLanguageGuide(t *testing.T, setUp, base string, rows int, patience time.Duration) {
 	root, err := filepath.Abs("..")
 	if err != nil {
@@ -39,7 +39,18 @@ for n in 1 2 3; do
   sed -n "1p;$((20*n-18)),$((20*n+1))p" "$root/examples/replies/test.csv" > validation$n.csv
 done`, root, setUp, rows+1)
 	const after = `choir model show replies -o json > release.json
-python3 "$root/live/testdata/check_replies.py" $BASE http://127.0.0.1:8080/v1`
+python3 "$root/live/testdata/check_replies.py" $BASE http://127.0.0.1:8080/v1
+cat > experiment.yaml <<END
+trainer: {command: [python3, -m, choir.language, $BASE]}
+architecture: {name: external, model: start.safetensors}
+data: {path: shop1.csv, test: validation1.csv, schema: replies.yaml}
+partition: {nodes: 2}
+local: {steps: 2}
+rounds: 1
+END
+choir simulate run experiment.yaml --workers 1 -o json | python3 -c 'import json, sys
+result = json.load(sys.stdin)
+assert result["final"]["loss"] < result["baseline_loss"], result'`
 	s.followTextWithPython(t, "```sh\n"+before+"\n```\n"+page+"```sh\n"+after+"\n```\n",
 		"torch,peft,openai")
 	if info, err := os.Stat(s.path("start.safetensors")); err != nil || info.Size() > 3e6 {

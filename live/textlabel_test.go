@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -15,15 +16,20 @@ import (
 
 // tagger predicts a list of tags, which choir cannot score. Its one weight is the logit that a tag
 // is "tea". The setting `to` forces that weight.
-const tagger = `import math
+const tagger = `import math, os
 import choir
 
+trains = False
+
 def losses(model, tags):
+    assert set(tags.split()) <= {"tea", "cake"}
     p = 1 / (1 + math.exp(-model["logit"][0]))
     return [-math.log(p if tag == "tea" else 1 - p) for tag in tags.split()]
 
 @choir.trainer
 def train(model, rows, task):
+    global trains
+    trains = True
     if task.settings.get("fail"):
         raise ValueError(f"cannot learn {next(iter(rows))[1]}")
     for _ in rows:
@@ -31,6 +37,8 @@ def train(model, rows, task):
 
 @choir.scorer
 def score(model, x, y):
+    if os.path.exists("broken") and not trains:
+        raise MemoryError
     return [sum(losses(model, tags)) for tags in y], [len(tags.split()) for tags in y]
 
 @choir.generator
@@ -97,10 +105,21 @@ func TestTextLabel(t *testing.T) {
 	s.serves("n1", "tags", 1)
 	s.prints("predict tags order=Ann --config n1.yaml", "text tea for Ann")
 	s.until(tier.Timeout, "0.562", "node", "status", "--config", "n1.yaml")
+	// A row that arrives after the release passes through the node's live metrics.
+	_, body := s.chat("n1", "later")
+	s.choir("feedback", decode[struct{ ID string }](t, body).ID, "tea tea tea cake", "--config", "n1.yaml")
+	s.prints("data show --owner eve --config n1.yaml", "tea tea tea cake")
 
-	// The node rejects a worse release, until a rollback orders it.
+	// The node rejects a worse release, until a rollback orders it. A failure is not a loss.
+	write(t, s.path("broken"), "")
 	s.submitText("worse", job+external+"rounds: 1\nsettings: {to: -2}\n")
 	s.prints("job watch worse", "release 2")
+	s.until(tier.Timeout, "the trainer failed to evaluate it", "node", "status", "--config", "n1.yaml")
+	if err := os.Remove(s.path("broken")); err != nil {
+		t.Fatal(err)
+	}
+	s.procs["n1"].kill() // or the next try would take ten minutes
+	s.again("n1")
 	s.until(tier.Timeout, "its loss on this node's validation rows is 1.6",
 		"node", "status", "--config", "n1.yaml")
 	s.prints("predict tags order=Ann --config n1.yaml", "tea for Ann")
@@ -162,7 +181,7 @@ func (s *site) chat(node, question string) (code int, body string) {
 	s.t.Helper()
 	address := loopback.FindString(read(s.t, s.path(node+".yaml")))
 	r, err := http.Post("http://"+address+"/v1/chat/completions", "application/json", strings.NewReader(
-		fmt.Sprintf(`{"model":"tags","messages":[{"role":"user","content":%q}]}`, question)))
+		fmt.Sprintf(`{"model":"tags","user":"eve","messages":[{"role":"user","content":%q}]}`, question)))
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -115,6 +115,9 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 		return s, nil
 	}
 	s.Schema = schema.Encode()
+	if d.Duration == nil && schemas.HasTextLabel(schema) {
+		s.DurationMs = uint64(textDuration.Milliseconds())
+	}
 	if !jobspec.IsPlain(schema) && s.StudentRate == jobspec.DefaultStudentRate {
 		// If the model reads ids, texts or images, its student model is trained with the job's own
 		// learning rate by default. Setting StudentRate to 0 selects that rate.

@@ -1,6 +1,13 @@
 package job
 
-import "cmp"
+import (
+	"cmp"
+	"time"
+)
+
+// textDuration replaces defaultDuration for a text label. A trainer reports no progress, and a node
+// without a GPU may need many times as long as the others.
+const textDuration = 15 * time.Minute
 
 // completeForTexts fills in the defaults for a text label, which suit a LoRA adapter that is
 // trained with Adam. A pass over all rows could take hours on a processor, so a round is a fixed

@@ -215,7 +215,7 @@ func (s *basketShop) scored(customer float64, q scoring.Request) []string {
 	m := s.models()["toy"]
 	row := make(schemas.Row, m.model.Schema.Values())
 	row[0] = customer
-	got, err := s.scoreBatch(context.Background(), m, scoring.EncodeRequest(q, []schemas.Row{row}))
+	got, err := s.scoreBatch(s.t.Context(), m, scoring.EncodeRequest(q, []schemas.Row{row}))
 	s.must(err)
 	return got.Outputs[0].Texts
 }

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -57,7 +58,7 @@ func (s *Server) chat(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) complete(r *http.Request, m *release, reply *openai.Reply) error {
 	q := reply.Request
-	x, p, err := s.chatRow(m, q.Question())
+	x, p, err := s.chatRow(m, q)
 	if err == nil && !q.HasSeed {
 		q.Seed, err = s.randomSeed()
 	}
@@ -73,24 +74,36 @@ func (s *Server) complete(r *http.Request, m *release, reply *openai.Reply) erro
 	return err
 }
 
-// chatRow returns the features of the row that holds a question, and the prediction to remember.
-func (s *Server) chatRow(m *release, question string) (x []float32, _ *prediction, err error) {
+// chatRow returns the features of the row that holds a request's question, and the prediction to
+// remember. The request's user becomes the row's owner, so that an erasure finds its feedback.
+func (s *Server) chatRow(m *release, q *openai.Request) (x []float32, _ *prediction, err error) {
 	schema := m.model.Schema
 	input := slices.IndexFunc(schema.Columns,
 		func(c schemas.Column) bool { return c.KeepsText() && c.Name != schema.Label })
-	switch {
+	switch n := len(q.Question()); {
 	case !schemas.HasTextLabel(schema) || input < 0:
 		return nil, nil, newRequestError(failedInputs, fmt.Errorf("model %s does not reply to "+
 			"texts; use /v2/models/%[1]s/infer", m.model.Name))
-	case len(question) > textvalue.MaxBytes:
+	case n > textvalue.MaxBytes:
 		return nil, nil, newRequestError(failedInputs, fmt.Errorf(
-			"the last message has %d bytes; expected at most %d", len(question), textvalue.MaxBytes))
+			"the last message has %d bytes; expected at most %d", n, textvalue.MaxBytes))
 	}
-	p := &prediction{model: m.outline, at: s.deps.Now()}
-	in := inputs{tensors: []Tensor{{Name: schema.Columns[input].Name, Datatype: "BYTES",
-		Shape: []int{1}, Data: []any{question}}}}
-	if x, p.rows, p.count, err = m.features(in, p.at, new(predictor.Warnings), new(scratch)); err != nil {
+	tensor := func(name, value string) Tensor {
+		return Tensor{Name: name, Datatype: "BYTES", Shape: []int{1}, Data: []any{value}}
+	}
+	all := inputs{tensors: []Tensor{tensor(schema.Columns[input].Name, q.Question())}}
+	columns := cmp.Or(s.extendedSchemaOf(m), schema).Columns
+	owner := slices.IndexFunc(columns, func(c schemas.Column) bool { return c.Owner })
+	if owner >= 0 && q.User != "" {
+		all.tensors = append(all.tensors, tensor(columns[owner].Name, q.User))
+	}
+	p, in := &prediction{model: m.outline, at: s.deps.Now()}, s.forRelease(m, all)
+	warnings, space := new(predictor.Warnings), new(scratch)
+	if x, p.rows, p.count, err = m.features(in, p.at, warnings, space); err != nil {
 		return nil, nil, err
+	}
+	if err := s.readExtended(p, m, all, in, warnings, space); err != nil {
+		return nil, nil, newRequestError(failedInputs, err)
 	}
 	_, err = io.ReadFull(s.deps.Rand, p.id[copy(p.id[:], m.idPrefix[:]):])
 	return x, p, err

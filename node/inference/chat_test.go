@@ -150,6 +150,7 @@ func TestGenerationsAreBoundedAndStopped(t *testing.T) {
 	for _, r := range streams[1:] {
 		_ = r.Body.Close()
 	}
+	s.Swap(nodetest.Model(t, "toy", 1), 9, [32]byte{9})
 	s.Recall(&audit.Order{Model: "toy", Version: 8, Blobs: [][32]byte{{}}})
 	var last string
 	read := make(chan struct{})

@@ -37,7 +37,7 @@ func (s *Server) generate(
 		return r, errQueueFull
 	}
 	r, err = m.model.External.Generate(ctx, x, o, func(piece string) error {
-		if m.recalled.Load() {
+		if _, recalled := s.recalledBlobs.Load(m.digest); recalled {
 			return errRecalled
 		}
 		return emit(piece)

@@ -15,6 +15,9 @@ func (s *Server) Recall(o *audit.Order) (wasInUse bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.recalled.Store(o.Model, o.Version)
+	for _, id := range o.Blobs {
+		s.recalledBlobs.Store(hex.EncodeToString(id[:]), true)
+	}
 	m := s.models()[o.Model]
 	if m == nil {
 		return false
@@ -26,7 +29,6 @@ func (s *Server) Recall(o *audit.Order) (wasInUse bool) {
 	next := maps.Clone(s.models())
 	delete(next, o.Model)
 	s.current.Store(&next)
-	m.recalled.Store(true)
 	m.histories.retire()
 	return true
 }

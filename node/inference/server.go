@@ -67,8 +67,11 @@ type Server struct {
 	mu      sync.Mutex // guards `skipped`, and serialises updates of `current`
 	skipped map[string]uint64
 
-	recalled   sync.Map // maps a model name to the version that was last recalled
-	tableLocks sync.Map // maps a table's name to its *tableLock
+	recalled sync.Map // maps a model name to the version that was last recalled
+	// recalledBlobs holds the hex id of each recalled file, so that its generations stop even if
+	// another release has replaced it since they began.
+	recalledBlobs sync.Map
+	tableLocks    sync.Map // maps a table's name to its *tableLock
 }
 
 // release holds a served model and its serving state.
@@ -79,8 +82,6 @@ type release struct {
 	outline *model.Model
 	version uint64
 	digest  string
-	// recalled stops the generations that are still running after a recall.
-	recalled atomic.Bool
 	// idPrefix is a short hash of the model name and version. Every prediction id of this release
 	// starts with it.
 	idPrefix  [audit.MarkSize]byte

@@ -298,3 +298,37 @@ func TestChanceDuplicatesOfHashedRowsAreNotLostInSilence(t *testing.T) {
 		}
 	}
 }
+
+func TestTextLabelsAreShownReplacedBackedUpErasedAndExpired(t *testing.T) {
+	f := newForgetful(t)
+	const kept = `"kind":"text","keep":true,"length":8,"buckets":100,"words":1`
+	schema := nodetest.ParseSchema(t, `{"name":"a","unit":"row","label":"y","columns":[
+		{"name":"id","kind":"key","key":true},{"name":"who","kind":"id","owner":true,"min":1,"max":99},
+		{"name":"x",`+kept+`},{"name":"y","required":true,`+kept+`}]}`)
+	s, err := f.SetSchema("a", schema)
+	f.ok(err)
+	// The second file corrects a reply with another of the same length.
+	for _, rows := range []string{"1,5,Tea?,Green\n2,6,Cake?,No\n", "1,5,Tea?,Black\n"} {
+		_, err := s.Import(t.Context(), strings.NewReader("id,who,x,y\n"+rows),
+			Source{Name: "rows.csv", Part: Train})
+		f.ok(err)
+	}
+	if rows := f.owner("5").Tables[0].Rows; len(rows) != 1 || rows[0].Values["y"] != "Black" {
+		t.Errorf("shown: %+v", rows)
+	}
+	copied := openTestStore(t, t.TempDir())
+	f.ok(backupOf(t, s)(copied))
+	if rows, err := copied.Rows(Train); err != nil || len(rows) != 2 {
+		t.Errorf("%d rows are restored: %v", len(rows), err)
+	}
+	f.erase("5")
+	f.keeping(10)
+	if gone, stays := f.owner("5").Tables[0].Count, f.owner("6").Tables[0].Count; gone != 0 || stays != 1 {
+		t.Errorf("after an erasure: %d and %d rows", gone, stays)
+	}
+	f.run(11)
+	f.sweep(Sweep{Confirm: true}) // the whole table expires
+	if n := f.owner("6").Tables[0].Count; n != 0 {
+		t.Errorf("%d rows outlive the retention period", n)
+	}
+}

@@ -535,7 +535,7 @@ class _Tensors:
                     continue
                 if name not in tensors or _digest(tensors[name]) != digest:
                     raise ValueError(f"frozen tensor {name} differs from the job's model file; "
-                                     "load it from that file and do not train it. If it is initialised "
+                                     "load the same values and do not train it. If it is initialised "
                                      "randomly, set a seed before creating the model. If it is frozen only "
                                      "by requires_grad, use choir.serve(net, freeze=False) to send it "
                                      "with the other tensors")

@@ -572,6 +572,7 @@ func (t *Statistics) Synthetic(n int, seed uint64) []float32 {
 			switch {
 			case !t.schema.hasFeatures(c) || !c.Feature():
 				continue
+			case c.Name == t.schema.Label: // it is empty, as in a prediction
 			case t.schema.passesText(c):
 				drawText(rng, row[at:])
 			case t.schema.isRaw(c):

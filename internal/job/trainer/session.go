@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/job/family"
+	"choir.example/internal/job/generation"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
@@ -156,6 +157,11 @@ func (s *Session) Predict(ctx context.Context, x, out []float32) error {
 // Probe checks that the trainer can make predictions for synthetic rows. The model must have a
 // schema.
 func (s *Session) Probe(ctx context.Context) error {
+	if s.HasTextLabel() { // a scorer may parse its labels, so it gets no synthetic ones
+		_, err := s.Generate(ctx, s.model.Statistics.Synthetic(1, 1),
+			generation.Options{MaxTokens: 1}, func(string) error { return nil })
+		return err
+	}
 	const rows = 2
 	out := make([]float32, rows*s.model.Network.Outputs())
 	return s.Predict(ctx, s.model.Statistics.Synthetic(rows, 1), out)

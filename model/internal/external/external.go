@@ -115,8 +115,7 @@ func (e *External) checkPersonal(
 		one := patterns[i : i+1]
 		at := slices.IndexFunc(absent, func(name string) bool { return tied.matches(one, name) })
 		unmatched := checkPatterns("personal", one, all, tied)
-		// Without an adapter, a pattern has always been allowed to match absent tensors as well.
-		if at >= 0 && (unmatched != nil || e.Adapter != nil) {
+		if at >= 0 && unmatched != nil {
 			return setting.Errorf("architecture.personal", " contains %.60q, which matches the frozen "+
 				"tensor %.100s, whose values are not in the model file; narrow the pattern, or make the "+
 				"tensor trainable (in peft, with modules_to_save) and save the model again", p, absent[at])

@@ -7,6 +7,8 @@
 package acceptance
 
 import (
+	"errors"
+
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
@@ -106,17 +108,40 @@ func measureBoth(
 		oldRows.Intersect(rows)
 		terms, newLoss, hidden = old, review.NewLoss, removedInputs(old.Schema, m.Schema)
 	}
-	loss, err := newLoss(old, p, m.Statistics)
+	oldPredictor, oldFailure := checked(old, p)
+	newPredictor, newFailure := checked(m, m.Predictor())
+	loss, err := newLoss(old, oldPredictor, m.Statistics)
 	if err == nil {
 		before, err = measure(terms, loss, oldRows, hidden)
 	}
 	if err == nil {
-		loss, err = review.NewLoss(m, m.Predictor(), m.Statistics)
+		loss, err = review.NewLoss(m, newPredictor, m.Statistics)
 	}
 	if err == nil {
 		now, err = measure(m, loss, rows, hiddenInputs{})
 	}
+	switch {
+	case err != nil:
+	case newFailure() != nil:
+		err = ErrTrainerFailed
+	case oldFailure() != nil:
+		err = errServedFailed
+	}
 	return before, now, err
+}
+
+// errServedFailed is retried once. If it persists, the release in use no longer works, for example
+// because the owner has installed another base, and the new one is accepted.
+var errServedFailed = errors.New("the trainer failed to evaluate the release in use")
+
+// checked returns a predictor for m, and a function that returns its trainer's first error. Without
+// it, a failure would look like the worst possible loss.
+func checked(m *model.Model, p task.Predictor) (_ task.Predictor, failure func() error) {
+	if m.External == nil || m.External.Predict == nil {
+		return p, func() error { return nil }
+	}
+	trainer := &task.Asking{Ask: m.External.Predict}
+	return trainer, trainer.Err
 }
 
 // clearlyWorse reports whether measurement r is worse than the measurement `than`. The loss must be

@@ -166,6 +166,12 @@ func (e *Evaluator) RefusedBasis(model string) Basis { return e.results.get(mode
 // ErrWorse is wrapped by the error that CheckWorse returns for a rejected release.
 var ErrWorse = errors.New("the release performs worse than the one in use")
 
+// ErrTrainerFailed is wrapped together with ErrWorse if the release could not be evaluated. It is
+// then rejected like a worse one, because asking for it again would show the coordinators that
+// this node's rows made the trainer fail. It should be evaluated again even without new rows.
+var ErrTrainerFailed = errors.New("the trainer failed to evaluate it on this node's validation " +
+	"rows, and will try again; see the node's log")
+
 // CheckWorse returns an error if a release performs significantly worse on this node's rows than
 // the release in use, unless ServeWorse is set. A rejected release stays rejected until a later
 // evaluation shows that it is no longer worse.
@@ -193,10 +199,14 @@ func (e *Evaluator) CheckWorse(ctx context.Context, m *model.Model, version uint
 			m.Name, "version", version, "reason", why)
 		return nil
 	}
+	failed := why == ErrTrainerFailed.Error()
 	why += "; to serve it anyway, set serve_worse: true in the node's configuration"
 	refused := RefusedRelease{version, why}
 	if was == nil || *was != refused {
 		e.updateResult(m.Name, func(w *savedResult) { w.Refused, w.RefusedBasis = &refused, b })
+	}
+	if failed {
+		return usererr.WithKind(usererr.WithKind(errors.New(why), ErrTrainerFailed), ErrWorse)
 	}
 	return usererr.WithKind(errors.New(why), ErrWorse)
 }
@@ -220,6 +230,7 @@ func (e *Evaluator) whyWorse(
 	if predictor.IsBaskets(m) {
 		compare = e.compareOnBaskets
 	}
+	retried := false
 	for range examples.MaxErasureRetries {
 		rows, err := e.RowsFor(m.Schema, b)
 		if err != nil {
@@ -231,10 +242,17 @@ func (e *Evaluator) whyWorse(
 		if err == nil {
 			return found.describe(version), evaluated >= minRows || b.FollowsDrift()
 		}
-		if !errors.Is(err, store.ErrErased) {
-			e.Log.Warn("cannot compare the new release with the one in use", "model", m.Name, "error", err)
+		if errors.Is(err, ErrTrainerFailed) {
+			return err.Error(), false
+		}
+		if errors.Is(err, store.ErrErased) {
+			continue
+		}
+		e.Log.Warn("cannot compare the new release with the one in use", "model", m.Name, "error", err)
+		if retried || !errors.Is(err, errServedFailed) {
 			break
 		}
+		retried = true
 	}
 	return "", false
 }

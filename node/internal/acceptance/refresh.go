@@ -261,11 +261,11 @@ func (e *Evaluator) scoreValidation(m *model.Model, from *examples.Reader) (r Re
 
 // scoreTexts is scoreValidation for a text label, which has no baselines on the node.
 func scoreTexts(m *model.Model, from *examples.Reader) (Result, error) {
-	trainer := &task.Asking{Ask: m.External.Predict}
+	trainer, failure := checked(m, m.Predictor())
 	loss, err := review.NewLoss(m, trainer, m.Statistics)
 	if err != nil {
 		return Result{}, err
 	}
 	r, err := measure(m, loss, from, hiddenInputs{})
-	return Result{Metric: r.metric.Title, Federated: r.value}, cmp.Or(err, trainer.Err())
+	return Result{Metric: r.metric.Title, Federated: r.value}, cmp.Or(err, failure())
 }

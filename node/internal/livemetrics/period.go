@@ -108,6 +108,9 @@ func (g *scorer) measure(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (p Period, err error) {
 	p = Period{Day: d, Release: g.version}
+	if schemas.HasTextLabel(g.release.Schema) { // scoring every new text would occupy the trainer
+		return p, nil
+	}
 	if found, err := from.HasArrivals(after, d.Add(day).Unix()-1); !found {
 		return p, err
 	}

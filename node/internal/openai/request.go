@@ -25,6 +25,7 @@ const (
 // Request is a valid request for a chat completion. Its last message is the user's.
 type Request struct {
 	Model string
+	User  string // identifies the customer; may be empty
 	generation.Options
 	HasSeed      bool
 	Stream       bool
@@ -35,8 +36,8 @@ type Request struct {
 func (r *Request) Question() string { return r.Messages[len(r.Messages)-1].Content }
 
 type requestBody struct {
-	Model    string
-	Messages []struct {
+	Model, User string
+	Messages    []struct {
 		Role    string
 		Content json.RawMessage
 	}
@@ -79,7 +80,8 @@ func ParseRequest(body []byte, defaultTokens, maxTokens int) (*Request, error) {
 			return nil, fmt.Errorf("%s is not supported; remove it", option.name)
 		}
 	}
-	r := &Request{Model: b.Model, Stream: b.Stream, IncludeUsage: b.StreamOptions.IncludeUsage}
+	r := &Request{Model: b.Model, User: b.User, Stream: b.Stream,
+		IncludeUsage: b.StreamOptions.IncludeUsage}
 	r.MaxTokens = *cmp.Or(b.MaxCompletionTokens, b.MaxTokens, &defaultTokens)
 	r.Temperature, r.TopP = b.Temperature, *cmp.Or(b.TopP, new(1.0))
 	if b.Seed != nil {

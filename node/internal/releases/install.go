@@ -269,7 +269,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 		return errors.Join(err, shred.File(staged))
 	}
 	if worse != nil {
-		f.compared[m.Name] = comparison{rows: rows, at: time.Now()}
+		f.compared[m.Name] = comparison{rows: comparedRows(rows, worse), at: time.Now()}
 		// Keep the rejected file so that it can be evaluated again later. The error can be ignored,
 		// because Follower.retry handles a missing file.
 		_ = osfile.Rename(staged, f.refusedPath(m.Name))

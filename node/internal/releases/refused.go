@@ -86,11 +86,21 @@ func (f *Follower) compareAgain(
 	start := time.Now()
 	err := f.retry(ctx, ref)
 	if err == nil || transport.IsPermanent(err) && !isAwaiting(err) {
-		f.compared[ref.Model] = comparison{rows, time.Now(), acceptance.RestFactor * time.Since(start)}
+		f.compared[ref.Model] = comparison{comparedRows(rows, err), time.Now(),
+			acceptance.RestFactor * time.Since(start)}
 	}
 	if err != nil && !errors.Is(err, acceptance.ErrWorse) && ctx.Err() == nil {
 		f.warnOnce(ref, "cannot re-evaluate a rejected release", "error", err)
 	}
+}
+
+// comparedRows returns the rows that a comparison with the given result has covered. There are none
+// if the trainer failed, which makes the comparison due again.
+func comparedRows(rows acceptance.TableVersion, result error) acceptance.TableVersion {
+	if errors.Is(result, acceptance.ErrTrainerFailed) {
+		return acceptance.TableVersion{}
+	}
+	return rows
 }
 
 // retry installs a previously rejected release, unless it still performs worse.

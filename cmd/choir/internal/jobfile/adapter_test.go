@@ -81,7 +81,7 @@ func TestPatternsForAbsentTensors(t *testing.T) {
 		"frozen: [bsae.*]":   "matches no tensor",
 		"personal: [base.*]": "matches the frozen tensor base.w",
 		"personal: [head.*]": "matches the frozen tensor base.w",
-		"personal: ['*b*']":  "matches the frozen tensor base.w",
+		"personal: ['*b*']":  "",
 	} {
 		_, err := readAdapterJob(t, 8, ", "+keys+"}")
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {

@@ -92,10 +92,10 @@ func (c *Command) Run(t *cli.Terminal) error {
 	dir := cli.ShellQuote(c.Dir)
 	return c.PrintResult(t, t.Out, map[string]any{"folder": c.Dir, "job": name, "parties": j.parties,
 		"masked": j.masked(), "warnings": append([]string{}, warnings...)},
-		"Merged %s into %s. Training starts when %d parties have joined.\n\n%s\n\nStart the "+
+		"Merged %s into %s. Training starts when %d parties have joined.\n\n%s\n\n%sStart the "+
 			"federation with an address that the parties can reach:\n  choir up %s --address HOST:PORT",
 		format.Count(len(drafts), "draft"), filepath.Join(c.Dir, shopsfile.Schema), j.parties,
-		j.describeProtection(), dir)
+		j.describeProtection(), j.describeTrainer(dir), dir)
 }
 
 // checkArguments validates the command line, and returns the name of the job.

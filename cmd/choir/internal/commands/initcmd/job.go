@@ -59,6 +59,15 @@ every: 24h
 	return text
 }
 
+// describeTrainer returns the further steps that a text label needs, or "".
+func (j jobPlan) describeTrainer(dir string) string {
+	if !schemas.HasTextLabel(j.schema) {
+		return ""
+	}
+	return fmt.Sprintf("Each party's node.yaml needs a trainer; see %s. Write the initial model:\n"+
+		"  python3 -m choir.language BASE --save %s/start.safetensors\n\n", schemas.LanguageGuide, dir)
+}
+
 // describeProtection says whether the job uses secure aggregation, and what follows from that.
 func (j jobPlan) describeProtection() string {
 	const (

@@ -11,7 +11,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/encoding/peft"
-	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -24,9 +23,12 @@ func adapterOf(m *model.Model) *peft.Adapter {
 	return a
 }
 
-// namesModelFile reports whether path has the extension of a file of weights. Any other name may
-// be a folder's, such as smollm-1.7b.
+// namesModelFile reports whether path is an existing file, or has the extension of a file of weights.
+// Any other name may be a folder's, such as smollm-1.7b.
 func namesModelFile(path string) bool {
+	if info, err := os.Stat(path); err == nil {
+		return !info.IsDir()
+	}
 	return slices.Contains([]string{".safetensors", ".gguf", ".bin", ".pt", ".pth"},
 		strings.ToLower(filepath.Ext(path)))
 }
@@ -37,10 +39,6 @@ func writeAdapter(dir string, m *model.Model, a *peft.Adapter, force bool) (size
 	tensors, err := m.Export()
 	if err != nil {
 		return 0, err
-	}
-	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-		return 0, usererr.WithHint(fmt.Errorf("%s is a file, but an adapter is exported as a folder",
-			dir), "choose another name, or add --format safetensors to write only the tensors")
 	}
 	files := []struct {
 		name string

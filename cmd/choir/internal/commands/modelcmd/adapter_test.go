@@ -32,7 +32,7 @@ func TestExportAdapter(t *testing.T) {
 		{exportCommand{To: "out-1.7b", Force: true}, "out-1.7b/adapter_model.safetensors", ""},
 		{exportCommand{To: "a.safetensors"}, "a.safetensors", ""},
 		{exportCommand{To: "a", Format: "safetensors"}, "a", ""},
-		{exportCommand{To: "a", Force: true}, "", "a is a file"},
+		{exportCommand{To: "a", Force: true}, "a", ""},
 		{exportCommand{To: "a.gguf"}, "a.gguf", "docs/how-to/language-models.md"},
 		{exportCommand{To: "a.onnx"}, "", "cannot be exported in the format onnx"},
 		{exportCommand{To: "b", Format: "c"}, "", "cannot be exported in the format c"},

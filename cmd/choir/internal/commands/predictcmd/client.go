@@ -93,6 +93,14 @@ func (s serverFlag) newClient() (*predictionClient, error) {
 	return out, nil
 }
 
+// allowGeneration removes the time limit if a model's outputs are generated texts. They can take
+// minutes, and the node has limits of its own.
+func (s *predictionClient) allowGeneration(generates bool) {
+	if generates {
+		s.client.Timeout = 0
+	}
+}
+
 // models returns the names of the models that the node serves.
 func (s *predictionClient) models(ctx context.Context) ([]string, error) {
 	var served struct{ Models []string }

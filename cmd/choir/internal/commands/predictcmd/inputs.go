@@ -68,6 +68,7 @@ func (s *predictionClient) inputs(
 		return a, err
 	}
 	a.outputs = meta.Outputs
+	s.allowGeneration(slices.Contains(a.outputs, tensorName{"text"}))
 	if text := meta.Properties.Labels; text != "" {
 		if err := json.Unmarshal([]byte(text), &a.labels); err != nil {
 			return a, fmt.Errorf("decode the model's labels: %w", err)

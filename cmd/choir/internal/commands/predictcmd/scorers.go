@@ -130,6 +130,7 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 		var reply []byte
 		request := scoring.EncodeRequest(q, b.values)
 		err := c.withRetry(ctx, t, func(node *predictionClient) (err error) {
+			node.allowGeneration(schemas.HasTextLabel(s.Schema))
 			reply, err = node.send(ctx, http.MethodPost, path+"/scores", "application/octet-stream",
 				request)
 			return err

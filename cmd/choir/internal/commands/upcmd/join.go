@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
@@ -269,13 +270,18 @@ func (c *JoinCommand) printSummary(m *member) error {
 	if m.config.Policy == (node.Policy{}) { // protected jobs keep to their schedule
 		early = " An operator can start that run early:\n  choir job continue " + m.Job
 	}
+	compare := fmt.Sprintf("  choir node compare%s %s", flag, m.Model)
+	if schemas.HasTextLabel(table) { // only a trainer can run such a model
+		compare = fmt.Sprintf("\nThe job needs a trainer in %s; see %s.", m.configPath(),
+			schemas.LanguageGuide)
+	}
 	return c.PrintResult(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
 		"url": m.config.URL(), "model": m.Model, "unit": unit},
 		"\nNode %s has joined, and serves predictions at %s. Its keys and data are in %s.\n%s\nThe "+
 			"node runs until you press Ctrl-C. In a second terminal, you can run:\n  choir data import%s "+
-			"FILE%[9]s\n  choir predict%[5]s %s %[10]s\n  choir node compare%[5]s %s\n\nThe "+
+			"FILE%[9]s\n  choir predict%[5]s %s %[10]s\n%[11]s\n\nThe "+
 			"node's rows are used for training from the job's next run.%[7]s\n\nTo run the node as a "+
 			"service, press Ctrl-C, and %[8]s",
 		m.Name, m.config.URL(), m.dir, dialect, flag, m.Model, early, install, allTables,
-		predictArguments(table))
+		predictArguments(table), compare)
 }
