@@ -13,7 +13,8 @@ const textDuration = 15 * time.Minute
 // trained with Adam. A pass over all rows could take hours on a processor, so a round is a fixed
 // number of steps.
 func (d *Description) completeForTexts() trainingLength {
-	if l := &d.Local; d.Strategy.Name != "fedsgd" { // fedsgd takes no local steps
+	l := &d.Local
+	if d.Strategy.Name != "fedsgd" { // fedsgd takes no local steps
 		l.LearningRate, l.Batch = cmp.Or(l.LearningRate, .003), cmp.Or(l.Batch, 8)
 		if l.Epochs == 0 {
 			l.Steps = cmp.Or(l.Steps, 10)

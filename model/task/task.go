@@ -1,6 +1,6 @@
 // Package task defines the prediction tasks: binary classification, multi-class classification,
-// regression, next-item recommendation and texts. The kind of the schema's label selects the task. A
-// [Task] computes a model's metrics, decides whether a compressed variant passes the quality gate,
+// regression, next-item recommendation and texts. The kind of the schema's label selects the task.
+// A [Task] computes a model's metrics, decides whether a compressed variant passes the quality gate,
 // and converts model outputs to predictions:
 //
 //	t, err := task.OfModel(m)

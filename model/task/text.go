@@ -89,7 +89,7 @@ func lossPerCount(e *model.Evaluation) int64 {
 // Score computes the loss from the rows' scores.
 func (t textTask) Score(outputs, y []float32) ([]Value, error) { return fromSums(t, outputs, y) }
 
-// Within reports whether the variant's loss exceeds the reference's by at most ppm millionths of it.
+// Within reports whether the variant's loss is at most ppm millionths above the reference's.
 func (textTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	was, is := lossPerCount(reference), lossPerCount(variant)
 	return was != Unknown && is != Unknown && is*1e6 <= was*(1e6+ppm)

@@ -60,10 +60,11 @@ func TestChatLimitsAndOptions(t *testing.T) {
 	serveTexts(t, s, echo)
 	with := func(messages string) string { return `{"model":"toy","messages":[` + messages + `]}` }
 	long := `{"role":"user","content":"` + strings.Repeat("secret", 500) + `"}`
+	const parts = `{"role":"user","content":[{"type":"text","text":"ab"}]}`
 	for body, want := range map[string]string{
-		chatBody("tea?", `,"n":1,"stop":null,"user":"u"`):                                                  "4 bytes, 1 messages, 256 tokens",
-		chatBody("tea?", `,"max_completion_tokens":9`):                                                     "9 tokens",
-		with(`{"role":"developer","content":"x"},{"role":"user","content":[{"type":"text","text":"ab"}]}`): "2 bytes, 2 messages",
+		chatBody("tea?", `,"n":1,"stop":null,"user":"u"`):   "4 bytes, 1 messages, 256 tokens",
+		chatBody("tea?", `,"max_completion_tokens":9`):      "9 tokens",
+		with(`{"role":"developer","content":"x"},` + parts): "2 bytes, 2 messages",
 
 		chatBody("secret", `,"max_tokens":1025`):                 "expected 1 to 1024",
 		chatBody("secret", `,"max_tokens":"secret"`):             "max_tokens has the wrong type",

@@ -277,8 +277,8 @@ func (s *Schema) Validate() error {
 	}
 	if !slices.Contains([]Kind{Boolean, Category, ID, Numeric, Text}, s.LabelColumn().Kind) {
 		return setting.At("label",
-			fmt.Errorf("schema %s: label %q is not a boolean, category, id, numeric or text column", s.Name,
-				s.Label))
+			fmt.Errorf("schema %s: label %q is not a boolean, category, id, numeric or text column",
+				s.Name, s.Label))
 	}
 	if s.LabelColumn().Owner {
 		return setting.At("label",

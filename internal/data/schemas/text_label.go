@@ -35,7 +35,7 @@ func CheckBuiltinLabel(s *Schema) error {
 	}
 	return usererr.WithHint(
 		fmt.Errorf("label %s is a text, which built-in models cannot predict", s.Label),
-		"fine-tune a language model as shown in "+LanguageGuide+", or predict a class, such as the topic")
+		"fine-tune a language model as shown in "+LanguageGuide+", or predict a class")
 }
 
 func (s *Schema) checkTextLabel() error {

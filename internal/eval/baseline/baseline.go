@@ -1,8 +1,8 @@
 // Package baseline sends, sums and stores the comparison of a release with its baseline. Package
 // scorecard makes that comparison within nodes. Devices, older nodes and public rows have a pooled
-// baseline instead: the constant prediction, or popularity for a recommender. The baseline of a text
-// label is the untuned model. The result is for information only, and never decides whether a model
-// is released.
+// baseline instead: the constant prediction, or popularity for a recommender. The baseline of a
+// text label is the untuned model. The result is for information only, and never decides whether a
+// model is released.
 //
 //	counts := counter.Scalars()                       // on each node
 //	b := baseline.Measure(schema, &evaluation, sum)  // on the leader; stored with the release

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/scorecard"
 	"choir.example/internal/reasons"
 	"choir.example/internal/reasons/reasonpb"
@@ -136,8 +135,10 @@ func (s Standing) validationResult(m *choirv1.ModelOverview) Headline {
 		h = figureResult(m.Promised)
 	case b.Metric == "ndcg@10":
 		h.offerBaseline("popularity", b.Value)
+	case m.Promised.GetKey() == "loss": // the primary metric of a text label
+		h.offerBaseline("the untuned model", b.Value)
 	default:
-		h.offerBaseline(baseline.Name(m.Promised.GetKey()), b.Value)
+		h.offerBaseline("a constant prediction", b.Value)
 	}
 	if b.Split == "public" {
 		rows = "public rows"

@@ -64,7 +64,7 @@ var unsupported = []struct {
 	{"response_format", []string{`{"type":"text"}`}}, {"modalities", []string{`["text"]`}},
 }
 
-// ParseRequest decodes and checks a request's body. A request that sets no limit gets defaultTokens.
+// ParseRequest decodes and checks a request's body. Its max_tokens defaults to defaultTokens.
 func ParseRequest(body []byte, defaultTokens, maxTokens int) (*Request, error) {
 	var b requestBody
 	var keys map[string]any
@@ -119,7 +119,8 @@ func (r *Request) readMessages(b *requestBody) error {
 		if !ok {
 			return fmt.Errorf("messages[%d]: expected content that is a string or parts of type text", i)
 		}
-		r.Messages, size = append(r.Messages, generation.Message{Role: role, Content: text}), size+len(text)
+		r.Messages = append(r.Messages, generation.Message{Role: role, Content: text})
+		size += len(text)
 	}
 	switch last := r.Messages[len(r.Messages)-1]; {
 	case size > MaxPromptBytes:

@@ -80,7 +80,9 @@ const (
 	scoreStepTimeout = 30 * time.Minute
 )
 
-func scoreInSteps(p *outside.Program, s *outside.Session, n *model.Network, x, out []float32) error {
+func scoreInSteps(
+	p *outside.Program, s *outside.Session, n *model.Network, x, out []float32,
+) error {
 	for step := range slices.Chunk(x, scoreStepRows*n.Inputs()) {
 		if p.Stopping() {
 			return context.Canceled

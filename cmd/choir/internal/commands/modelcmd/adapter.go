@@ -23,8 +23,8 @@ func adapterOf(m *model.Model) *peft.Adapter {
 	return a
 }
 
-// namesModelFile reports whether path is an existing file, or has the extension of a file of weights.
-// Any other name may be a folder's, such as smollm-1.7b.
+// namesModelFile reports whether path is an existing file, or has the extension of a file of
+// weights. Any other name may be a folder's, such as smollm-1.7b.
 func namesModelFile(path string) bool {
 	if info, err := os.Stat(path); err == nil {
 		return !info.IsDir()
