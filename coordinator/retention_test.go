@@ -134,3 +134,21 @@ func TestIdleJobKeepsItsBlobs(t *testing.T) {
 		}
 	}
 }
+
+// Every later release of a text label is compared with the job's initial model.
+func TestTheUntunedModelIsKept(t *testing.T) {
+	start := state.Digest{1}
+	for kind, want := range map[string]bool{"text": true, "boolean": false} {
+		spec, err := proto.Marshal(&choirv1.JobSpec{StartModel: start[:],
+			Schema: []byte(`{"label":"y","columns":[{"name":"y","kind":"` + kind + `"}]}`)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &state.State{}
+		s.Jobs = map[string]*state.Job{"job": {Spec: spec, Keep: 1}}
+		needed, _ := neededBlobs(s)
+		if needed[start] != want || slices.Contains(backupBlobs(s), start) != want {
+			t.Errorf("label of kind %s: kept %t, want %t", kind, needed[start], want)
+		}
+	}
+}

@@ -154,6 +154,26 @@ func TestTextLabel(t *testing.T) {
 	}
 }
 
+// A later run trains on new rows, and is still compared with the untuned model.
+func TestTextLabelRecurs(t *testing.T) {
+	tier.Programs.Require(t)
+	t.Parallel()
+	s, _ := withTrainer(t, 1, 1, "json", tagger)
+	write(t, s.path("tags.yaml"), tagSchema)
+	s.importTags("n1")
+	const job = "schema: tags.yaml\nminimum_cohort: 1\nrounds: 1\nevery: 24h\n" +
+		"compression: {codec: none}\n" + external
+	s.submitText("tags", job+"settings: {to: 0.3}\n")
+	s.serves("n1", "tags", 1)
+	write(t, s.path("more.csv"), "customer,order,tags\n"+strings.Repeat("c,new,tea tea\n", 30))
+	s.choir("data", "import", "--config", "n1.yaml", "more.csv")
+	write(t, s.path("tags.job.yaml"), "name: tags\n"+job)
+	s.choir("job", "update", "tags", "tags.job.yaml")
+	s.choir("job", "continue", "tags")
+	s.serves("n1", "tags", 2)
+	s.prints("model show tags", "release 2", "baseline 0.693 (the untuned model)")
+}
+
 // Even with share_errors, the output of a trainer of texts stays on its node.
 func TestTextLabelKeepsErrorsOnTheNode(t *testing.T) {
 	tier.Programs.Require(t)
