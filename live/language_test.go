@@ -17,13 +17,14 @@ const guideBase = "HuggingFaceTB/SmolLM2-135M-Instruct"
 
 // followLanguageGuide runs the guide on the first rows of each shop, and then compares the node with
 // peft, and simulates the job. `setUp` runs first, and `base` replaces the guide's base model.
-func followLanguageGuide(t *testing.T, setUp, base string, rows int, patience time.Duration) {
+func followLanguageGuide(t *testing.T, setUp, base string, rows int) {
 	root, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := newSite(t)
-	s.patience = patience
+	// Trainers run at a low priority, so beside other tests they take ten times as long to start.
+	s.patience = 45 * time.Minute
 	page := strings.ReplaceAll(read(t, "../docs/how-to/language-models.md"), guideBase, base)
 	// The test knows the validation rows only if it chooses them.
 	const imports = "replies.yaml shop$n.csv"
@@ -62,11 +63,11 @@ func TestLanguageGuideWithATinyModel(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
 	followLanguageGuide(t, `python3 "$root/internal/job/trainer/testdata/tiny_language.py" tiny`,
-		"tiny", 40, 3*tier.Timeout)
+		"tiny", 40)
 }
 
 func TestLanguageGuide(t *testing.T) {
 	tier.Language.Require(t)
 	followLanguageGuide(t, fmt.Sprintf("export HF_HUB_OFFLINE=1 HF_HUB_CACHE=%q",
-		os.Getenv("HF_HUB_CACHE")), guideBase, 1000, 45*time.Minute)
+		os.Getenv("HF_HUB_CACHE")), guideBase, 1000)
 }
