@@ -40,7 +40,7 @@ for n in 1 2 3; do
   sed -n "1p;$((20*n-18)),$((20*n+1))p" "$root/examples/replies/test.csv" > validation$n.csv
 done`, root, setUp, rows+1)
 	const after = `choir model show replies -o json > release.json
-python3 "$root/live/testdata/check_replies.py" $BASE http://127.0.0.1:8080/v1
+python3 "$root/live/testdata/test_replies.py" $BASE http://127.0.0.1:8080/v1
 cat > experiment.yaml <<END
 trainer: {command: [python3, -m, choir.language, $BASE]}
 architecture: {name: external, model: start.safetensors}

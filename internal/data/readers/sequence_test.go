@@ -146,7 +146,7 @@ func TestSequenceSchemaRefuses(t *testing.T) {
 			17) + `{"name":"v","kind":"boolean"}`), "name \"w\" is empty, has leading or trailing spaces, " +
 			"or is not unique"},
 		"label a text": {strings.Replace(datatest.NoteJSON, `"label":"next"`, `"label":"text"`, 1),
-			`label "text" is not a boolean, category, id or numeric column`},
+			"label text is a text, so it needs keep: true"},
 	} {
 		if _, err := schemas.ParseSchema([]byte(c.json)); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
