@@ -5,17 +5,23 @@ from __future__ import annotations
 import os
 import re
 from dataclasses import dataclass
+from pathlib import Path
 
 from processes import read
 
 GODEBUG = os.environ.get("GODEBUG", "")
 HAS_SHA = "cpu.sha=off" not in GODEBUG and bool(re.search(r"\b(sha_ni|sha2)\b", read("/proc/cpuinfo")))
 
+IMAGES = Path(os.environ.get("CHOIR_DATA", ""), "fashion-mnist").resolve()
+
 SYSTEMS = ("choir", "flower", "flower-apart", "flower-old", "nvflare")
 
 WORDS = """Words choose cases and systems. Without a word of one kind, all of that kind run.
 
 cases:
+  job, job100, job20
+                  a whole job on Fashion-MNIST: without a limit, and on a shared link of 100 and
+                  20 Mbit/s; jobs means all three. They need $CHOIR_DATA/fashion-mnist.
   1m, 25m, 10k    rounds of 10, 3 and 10 clients with so many parameters; speed means all three
   server, client  kill -9 in the middle of a round; faults means both
   4x50000         rounds of 4 clients with 50,000 parameters, without a goal
@@ -36,14 +42,23 @@ class Case:
     clients: int
     parameters: int
     victim: str = ""  # the role that is killed; a case without one measures rounds
-    round_goal: float | None = None  # the most that our round may be of the fastest peer's
+    learns: bool = False  # the clients train a network, and the whole job is timed
+    megabits: int = 0  # per second, of the link that all clients share; 0 means no limit
+    time_goal: float | None = None  # the most that our round or job may be of the fastest peer's
     memory_goal: float | None = None  # the same for the server's peak memory
     fastest: tuple[str, ...] = ("flower-old", "nvflare")
 
+    @property
+    def group(self) -> str:
+        return "jobs" if self.learns else "faults" if self.victim else "speed"
+
 
 CASES = (
-    Case("1m", 10, 1_000_000, round_goal=0.9 if HAS_SHA else 1.0, memory_goal=0.34),
-    Case("25m", 3, 25_000_000, round_goal=0.6, memory_goal=0.21),
+    Case("job", 5, 199_210, learns=True, time_goal=1.0),
+    Case("job100", 5, 199_210, learns=True, megabits=100, time_goal=0.55),
+    Case("job20", 5, 199_210, learns=True, megabits=20, time_goal=0.18),
+    Case("1m", 10, 1_000_000, time_goal=0.9 if HAS_SHA else 1.0, memory_goal=0.34),
+    Case("25m", 3, 25_000_000, time_goal=0.6, memory_goal=0.21),
     Case("10k", 10, 10_000, fastest=("flower-old",)),
     Case("server", 3, 10_000, victim="server"),
     Case("client", 3, 10_000, victim="n3"),
@@ -54,7 +69,7 @@ def cases_of(word: str) -> list[Case]:
     size = re.fullmatch(r"([2-9]|[1-9]\d+)x([2-9]|[1-9]\d+)", word)
     if size:
         return [Case(word, int(size[1]), int(size[2]))]
-    return [c for c in CASES if word in (c.name, "faults" if c.victim else "speed")]
+    return [c for c in CASES if word in (c.name, c.group)]
 
 
 def choose(words: list[str]) -> dict[Case, list[str]]:
@@ -76,4 +91,6 @@ def choose(words: list[str]) -> dict[Case, list[str]]:
             chosen[case] = [system for system in SYSTEMS if system in wanted]
     if not chosen:
         raise ValueError("flower-apart runs only in the case server")
+    if any(case.learns for case in chosen) and not IMAGES.is_dir():
+        raise ValueError(f"{IMAGES} is missing; set CHOIR_DATA, or choose the cases speed and faults")
     return chosen

@@ -1,4 +1,4 @@
-"""choir with its defaults, except that the codec is off: the peers send float32, too."""
+"""choir with its defaults, except that cases without learning send float32, as the peers do."""
 
 from __future__ import annotations
 
@@ -42,8 +42,9 @@ class Choir(System):
 
     def write_job(self, rounds: int) -> None:
         self.run("python3 choir_trainer.py --save first.safetensors")
+        compression = "" if self.case.learns else "compression: {codec: none}\n"
         Path("job.yaml").write_text(
-            f"name: bench\nrounds: {rounds}\npublish: none\ncompression: {{codec: none}}\n"
+            f"name: bench\nrounds: {rounds}\npublish: none\n{compression}"
             "architecture: {name: external, model: first.safetensors}\n"
         )
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import report
-from cases import WORDS, Case, choose
+from cases import IMAGES, WORDS, Case, choose
 
 # The kernel kills all processes of a trial when the trial ends, or when this program does.
 ISOLATE = (
@@ -29,6 +29,7 @@ def trial(case: Case, system: str, patience: float) -> Any:
         done = subprocess.run(
             [*ISOLATE, sys.executable, script, case.name, system, str(patience)],
             cwd=directory,
+            env={**os.environ, "CHOIR_DATA": str(IMAGES.parent)},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
         )
@@ -67,7 +68,7 @@ def main() -> int:
         "bench/peers/run", epilog=WORDS, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("words", nargs="*", metavar="WORD")
-    parser.add_argument("-n", dest="turns", type=int, default=3, help="turns of a speed case (3)")
+    parser.add_argument("-n", dest="turns", type=int, default=3, help="turns of a timed case (3)")
     parser.add_argument(
         "--patience", type=float, default=180, help="seconds to wait for a round after a kill (180)"
     )

@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from processes import pids, read, roles
-from system import PORT
+from system import LIMIT, PORT
+from trainings import Trainings
 
 TICKS = os.sysconf("SC_CLK_TCK")
 
@@ -21,6 +22,9 @@ class Totals(NamedTuple):
     wire: int  # bytes of TCP payload between clients and the server, in both directions
     cpu: float  # seconds of the system under test
     other: float  # seconds of all work outside of the trial, including the hypervisor's
+
+    def other_cores(self, before: Totals) -> float:
+        return max(0, self.other - before.other) / (self.time - before.time)
 
 
 class Meter:
@@ -33,6 +37,16 @@ class Meter:
         for pid in roles():
             with contextlib.suppress(FileNotFoundError, ProcessLookupError):
                 Path(f"/proc/{pid}/clear_refs").write_text("5")  # resets VmHWM
+
+    def await_model(self, trainings: Trainings, number: int) -> None:
+        """Samples until a client has that model."""
+        for model in range(trainings.newest() + 1, number + 1):
+            deadline = time.monotonic() + LIMIT
+            while trainings.newest() < model:
+                if time.monotonic() > deadline:
+                    raise RuntimeError(f"no client got model {model} within {LIMIT} s")
+                self.sample()
+                time.sleep(0.05)
 
     def sample(self) -> None:
         """Call it every 50 ms or so. It does the costly parts less often."""

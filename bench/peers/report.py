@@ -15,6 +15,8 @@ from processes import read
 
 # the key in a trial's result, its heading, and its decimals
 COLUMNS = (
+    ("job", "job s", 2),
+    ("accuracy", "accuracy", 4),
     ("round", "round s", 3),
     ("cpu", "CPU s", 3),
     ("wire", "wire MB", 2),
@@ -24,6 +26,7 @@ COLUMNS = (
     ("rounds", "rounds", 0),
     ("other", "other cores", 2),
 )
+ACCURACY_MARGIN = 0.005  # by which our accuracy may be below the best peer's
 BUSY = 0.2  # cores of other work from which timings are doubtful
 
 
@@ -46,10 +49,12 @@ def medians(results: list[dict[str, float]]) -> dict[str, float]:
 
 
 def print_rounds(case: Case, systems: dict[str, dict[str, float]]) -> None:
-    print(f"\n{case.name}: {case.clients} clients, {case.parameters:,} parameters")
-    print(f"  {'':12}" + "".join(f"{heading:>12}" for _, heading, _ in COLUMNS))
+    link = f", {case.megabits} Mbit/s" if case.megabits else ""
+    print(f"\n{case.name}: {case.clients} clients, {case.parameters:,} parameters{link}")
+    columns = [c for c in COLUMNS if any(c[0] in result for result in systems.values())]
+    print(f"  {'':12}" + "".join(f"{heading:>12}" for _, heading, _ in columns))
     for system, result in systems.items():
-        cells = "".join(f"{result[key]:12.{decimals}f}" for key, _, decimals in COLUMNS)
+        cells = "".join(f"{result[key]:12.{decimals}f}" for key, _, decimals in columns)
         print(f"  {system:12}{cells}{'  busy' if result['other'] > BUSY else ''}", flush=True)
 
 
@@ -60,9 +65,12 @@ def print_goals(case: Case, systems: dict[str, dict[str, float]]) -> bool:
         return True
     met = True
     for key, name, goal in (
-        ("round", "round", case.round_goal),
+        ("job", "job", case.time_goal),
+        ("round", "round", case.time_goal),
         ("server", "server's peak memory", case.memory_goal),
     ):
+        if key not in systems["choir"]:
+            continue
         best, peer = min((systems[peer][key], peer) for peer in peers)
         ratio = systems["choir"][key] / best
         line = f"  {name}, choir over {peer}: {ratio:.3f}"
@@ -70,6 +78,12 @@ def print_goals(case: Case, systems: dict[str, dict[str, float]]) -> bool:
             line += f"  goal <={goal}{'  missed' if ratio > goal else ''}"
             met &= ratio <= goal
         print(line, flush=True)
+    if case.learns:
+        best, peer = max((systems[peer]["accuracy"], peer) for peer in peers)
+        gain = systems["choir"]["accuracy"] - best
+        missed = "  missed" if gain < -ACCURACY_MARGIN else ""
+        print(f"  accuracy, choir minus {peer}: {gain:+.4f}  goal >=-{ACCURACY_MARGIN}{missed}", flush=True)
+        met &= not missed
     return met
 
 

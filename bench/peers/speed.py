@@ -6,7 +6,7 @@ import statistics
 import time
 
 from meter import Meter
-from system import LIMIT, System
+from system import System
 
 # The first round warms up. After it, at least so many rounds and seconds count.
 ROUNDS, SECONDS = 3, 8
@@ -17,28 +17,17 @@ def measure(system: System) -> dict[str, float]:
     """Returns seconds and MB. round is a median; cpu and wire are means of a round."""
     system.deploy(ENDLESS)
     meter, trainings = Meter(), system.trainings
-
-    def await_model(number: int) -> None:
-        deadline = time.monotonic() + LIMIT
-        while trainings.newest() < number:
-            if time.monotonic() > deadline:
-                raise RuntimeError(f"no client got model {number} within {LIMIT} s")
-            meter.sample()
-            time.sleep(0.05)
-
     submitted = time.monotonic()
     system.submit()
-    await_model(1)
+    meter.await_model(trainings, 1)
     before, first = meter.totals(), trainings.newest()
     last = first
     while last - first < ROUNDS or time.monotonic() - before.time < SECONDS:
-        await_model(last + 1)
+        meter.await_model(trainings, last + 1)
         last = trainings.newest()
     after, last = meter.totals(), trainings.newest()
 
-    for client in system.clients:
-        if trainings.models[client][:last] != list(range(last)):
-            raise RuntimeError(f"{client} missed or repeated a round: {trainings.models[client]}")
+    trainings.check(system.clients, last)
     arrived, rounds = trainings.arrived, last - first
     return {
         "round": statistics.median(arrived[n + 1] - arrived[n] for n in range(first, last)),
@@ -48,5 +37,5 @@ def measure(system: System) -> dict[str, float]:
         "client": meter.peak["n1"],
         "start": arrived[0] - submitted,
         "rounds": rounds,
-        "other": max(0, after.other - before.other) / (after.time - before.time),
+        "other": after.other_cores(before),
     }

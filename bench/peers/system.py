@@ -11,7 +11,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from pathlib import Path
 
-from cases import Case
+from cases import IMAGES, Case
 from processes import read, until
 from trainings import Trainings
 
@@ -29,6 +29,8 @@ class System(ABC):
         self.clients = [f"n{i + 1}" for i in range(case.clients)]
         self.dir = Path.cwd()
         shutil.copytree(HERE / "apps", self.dir, dirs_exist_ok=True)
+        if case.learns:
+            shutil.copy("learning.py", "work.py")
         self.trainings = Trainings(self.dir / "trainings")
         self.commands: dict[str, tuple[str, dict[str, str]]] = {}
         self.env = {
@@ -38,6 +40,7 @@ class System(ABC):
             "LANG": "C.UTF-8",
             "GODEBUG": os.environ.get("GODEBUG", ""),
             "TRIAL": str(self.dir),
+            "IMAGES": str(IMAGES),
             "PARAMETERS": str(case.parameters),
             "OMP_NUM_THREADS": "1",
             "OPENBLAS_NUM_THREADS": "1",

@@ -27,6 +27,12 @@ class Trainings:
             self.arrived.setdefault(int(model), float(when))
         return max(self.arrived, default=-1)
 
+    def check(self, clients: list[str], rounds: int) -> None:
+        """Raises unless every client has trained once in each of the first rounds."""
+        for client in clients:
+            if self.models[client][:rounds] != list(range(rounds)):
+                raise RuntimeError(f"{client} missed or repeated a round: {self.models[client]}")
+
     def repeated(self) -> int:
         self.newest()
         return sum(len(models) - len(set(models)) for models in self.models.values())

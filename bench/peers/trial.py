@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 
 import faults
+import job
 import speed
 from cases import cases_of
 from choir_system import Choir
@@ -38,6 +39,8 @@ def main() -> None:
     try:
         if case.victim:
             print(json.dumps(faults.observe(system, case.victim, float(sys.argv[3]))))
+        elif case.learns:
+            print(json.dumps(job.measure(system)))
         else:
             print(json.dumps(speed.measure(system)))
     except (RuntimeError, subprocess.TimeoutExpired) as error:
