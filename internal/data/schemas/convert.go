@@ -203,6 +203,10 @@ func (t *Terms) Into(out, row Row) (valid bool) {
 			values = row[t.fromPlaces[k]:t.fromPlaces[k+1]]
 		}
 		c, into := &t.to.Columns[i], out[t.places[i]:t.places[i+1]]
+		if k < 0 && c.FromHistory { // the node computes it later
+			into[0] = math.NaN()
+			continue
+		}
 		clear(into)
 		if c.Kind == Text && k >= 0 {
 			valid = c.convertText(&t.from.Columns[k], values, into) && valid &&

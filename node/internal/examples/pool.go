@@ -47,8 +47,8 @@ type tableCache struct {
 	changes bool
 	sets    map[store.Part]*exampleSet
 	cache   fedavg.Cache // data that training derives from the examples
-	// `streamed` is true if the `cache` field was built from examples that were streamed from the
-	// store. Such a cache is kept when the table's rows change.
+	// `streamed` is true if the `cache` field was built from streamed or packed examples. Such a
+	// cache is kept when the table's rows change.
 	streamed bool
 	// Some models, such as trees, keep training state for each example. `tallied` is true once the
 	// size of that state has been added to the `bytes` field.

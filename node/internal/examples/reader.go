@@ -9,6 +9,7 @@ import (
 	"hash"
 	"maps"
 	"math"
+	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/datasets"
@@ -95,10 +96,11 @@ func newConversion(from, to *schemas.Schema) conversion {
 // isLossy reports whether the conversion may skip rows.
 func (c *conversion) isLossy() bool { return c.terms != nil && !c.terms.Keep() }
 
-// exampleSet holds the cached examples of one split, either as features (x and y) or as rows.
-// Streamed examples have no exampleSet.
+// exampleSet holds the cached examples of one split, as features (x and y), as packed features
+// or as rows. Streamed examples have no exampleSet.
 type exampleSet struct {
 	x, y        []float32
+	packed      *packed
 	calibration []bool // see family.SetCalibration
 	// ownedItems lists, for each example, the items that the customer already has. They are
 	// excluded from recommendations.
@@ -278,6 +280,8 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	// Reset the flag, so that the next round can cache the examples in memory if the table has
 	// stopped changing.
 	k.changes = false
+	scoreBytes := 4 * n * int64(max(r.schema.Classes(), 3))
+	packedEach, packs := packedBytes(stats.Schema())
 	switch {
 	case kept != nil:
 	// Load all features into memory if they fit. The exception is a model that caches state for
@@ -286,6 +290,10 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	case n*each <= room && !(tally && changes):
 		r.reserve(n*each, r.scanBytes())
 		kept, err = s.matrix(stats, false)
+	case tally && !changes && packs && n*packedEach+scoreBytes <= room:
+		r.reserveScores(scoreBytes)
+		r.reserve(n*packedEach, r.scanBytes())
+		kept, err = s.pack(stats)
 	case n*(r.rowBytes()+4) <= room && !tally:
 		r.reserve(n*(r.rowBytes()+4), r.scanBytes())
 		kept, err = s.copied()
@@ -293,10 +301,9 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 		if !k.streamed {
 			k.cache, k.streamed = fedavg.Cache{}, true
 		}
-		if tally && !k.tallied {
-			r.reserve(min(r.maxBytes/2, 4*n*int64(max(r.schema.Classes(), 3))), 0)
+		if tally {
+			r.reserveScores(min(r.maxBytes/2, scoreBytes))
 		}
-		k.tallied = k.tallied || tally
 		r.reserve(0, r.maxBytes/2)
 		work.Cache = &k.cache
 		source, err := s.stream(stats)
@@ -310,13 +317,25 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	if err != nil {
 		return err
 	}
-	k.sets[store.Train], k.streamed = kept, false
+	k.sets[store.Train], k.streamed = kept, kept.packed != nil
 	work.X, work.Y, work.Cache = kept.x, kept.y, &k.cache
 	family.SetCalibration(work.Cache, &kept.calibration)
-	if kept.rows != nil {
+	switch {
+	case kept.packed != nil:
+		work.Source = kept.packed
+	case kept.rows != nil:
 		work.Source = datasets.NewSource(stats, kept.rows)
 	}
 	return nil
+}
+
+// reserveScores reserves the memory in which a model caches its outputs for the training examples,
+// unless an earlier round has done so.
+func (r *Reader) reserveScores(bytes int64) {
+	if !r.cache.tallied {
+		r.reserve(bytes, 0)
+		r.cache.tallied = true
+	}
 }
 
 // scanBytes returns the size in bytes of each batch of rows in a sequential pass.
@@ -345,6 +364,13 @@ func (r *Reader) Evaluate(
 		if r.gathers {
 			room, bytes = r.maxBytes/8, bytes+8*int64(r.snapshot.Count(store.Train))
 		}
+		load := func() (*exampleSet, error) { return s.matrix(stats, true) }
+		if each, packs := packedBytes(stats.Schema()); bytes > room && packs {
+			// Pack only if the outputs can be cached too, which saves more as the trees grow.
+			if packed := n * each; packed+4*n*int64(outputs) <= room {
+				bytes, load = packed, func() (*exampleSet, error) { return s.pack(stats) }
+			}
+		}
 		if bytes > room {
 			p = r.incremental(p, 4*n*int64(outputs), room)
 			r.reserve(0, r.scanBytes())
@@ -355,12 +381,22 @@ func (r *Reader) Evaluate(
 			return sum, err
 		}
 		r.reserve(bytes, r.scanBytes())
-		if k.sets[store.Validation], err = s.matrix(stats, true); err != nil {
+		if k.sets[store.Validation], err = load(); err != nil {
 			return sum, err
 		}
 		k.sets[store.Validation].spareBytes = room - bytes
 	}
 	v := k.sets[store.Validation]
+	if v.packed != nil {
+		width := len(v.packed.columns)
+		p = r.incremental(p, 4*int64(v.packed.Len())*int64(outputs), v.spareBytes)
+		err := family.EachChunk(v.packed, width, family.ChunkRows(max(width, outputs)),
+			func(x, y []float32) error {
+				sum.Add(task.Evaluate(judge, p, outputs, x, y))
+				return nil
+			})
+		return sum, err
+	}
 	p = r.incremental(p, 4*int64(len(v.y))*int64(outputs), v.spareBytes)
 	return task.Evaluate(judge, p, outputs, v.x, v.y, v.ownedItems...), nil
 }
@@ -399,6 +435,35 @@ func (r *Reader) Each(part store.Part, do func(rows []schemas.Row) error) error 
 		return err
 	}
 	return s.each(false, func(rows []schemas.Row, _ [][]int32) error { return do(rows) })
+}
+
+// Sample is like Each, but does not compute the rows' history features, which is most of the work.
+// It returns copies of the rows that `take` selects, with those features.
+func (r *Reader) Sample(
+	part store.Part, do func(rows []schemas.Row), take func() bool,
+) (sample []schemas.Row, err error) {
+	s, err := r.used(part)
+	if err != nil {
+		return nil, err
+	}
+	usesIndex := s.usesIndex()
+	s.withoutHistory = true
+	err = s.each(false, func(rows []schemas.Row, _ [][]int32) error {
+		do(rows)
+		for _, row := range rows {
+			if !take() {
+				continue
+			}
+			if usesIndex {
+				if err := s.fillHistory(row); err != nil {
+					return &ReadError{err}
+				}
+			}
+			sample = append(sample, slices.Clone(row))
+		}
+		return nil
+	})
+	return sample, err
 }
 
 // Digest writes the training and validation rows to a hash.

@@ -34,9 +34,10 @@ type rows struct {
 	block, index int
 	// asTexts is true if text columns keep their text instead of being replaced with embedding
 	// vectors.
-	asTexts   bool
-	counting  bool  // true while rows are only counted
-	encodeErr error // first error from replacing texts with vectors
+	asTexts        bool
+	counting       bool  // true while rows are only counted
+	withoutHistory bool  // true if history features are not computed
+	encodeErr      error // first error from replacing texts with vectors
 }
 
 // filter selects rows of a table.
@@ -281,7 +282,9 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 
 // usesIndex reports whether read takes history features from the node's index. Private jobs do not,
 // because one user's rows can decide which labels of another are final, or fit in the index.
-func (s *rows) usesIndex() bool { return s.history != nil && !s.raw && !s.counting && s.part != "" }
+func (s *rows) usesIndex() bool {
+	return s.history != nil && !s.raw && !s.counting && !s.withoutHistory && s.part != ""
+}
 
 // hasOutcome reports whether the label of row i of the current block is final under the table's
 // label delay. A private job uses the row's time of arrival, because whether a row is waiting

@@ -3,7 +3,6 @@ package training
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
@@ -46,17 +45,12 @@ func (c *scorecards) readTraining(rows *examples.Reader, s *ParsedJob) error {
 		return err
 	}
 	share, at := float64(min(maxOffsetRows, maxOffsetValues/s.Schema.Values()))/float64(n), 0.0
-	return rows.Each(store.Train, func(batch []schemas.Row) error {
-		c.known.Add(batch)
-		for _, row := range batch {
-			// A fixed stride could select a single series or weekday. The golden ratio has no period.
-			_, at = math.Modf(at + math.Phi)
-			if at < share && c.personalises {
-				c.sample = append(c.sample, slices.Clone(row))
-			}
-		}
-		return nil
+	c.sample, err = rows.Sample(store.Train, c.known.Add, func() bool {
+		// A fixed stride could select a single series or weekday. The golden ratio has no period.
+		_, at = math.Modf(at + math.Phi)
+		return at < share && c.personalises
 	})
+	return err
 }
 
 // observe starts the sheet of the shared model m. It scores the outputs that `loss` computes for
