@@ -86,8 +86,12 @@ func TestRevokedNode(t *testing.T) {
 	notReady("under a different name with an empty directory and a new token")
 	for _, text := range []string{"the token is used only to find newer coordinators",
 		"level=ERROR", "can no longer participate"} {
-		if !strings.Contains(p.log.String(), text) {
-			t.Errorf("n1 does not say %q:\n%s", text, p.log)
-		}
+		// The log passes through a pipe, so it can lag behind the health check.
+		eventually(t, tier.Timeout, "n1 says "+text, func() error {
+			if !strings.Contains(p.log.String(), text) {
+				return fmt.Errorf("its log is\n%s", p.log)
+			}
+			return nil
+		})
 	}
 }
