@@ -34,12 +34,15 @@ This page lists every key in the YAML files of a [job](#job), a [node](#node) an
 [experiments](experiments.md#the-file) and the [compatibility of settings](combinations.md).
 
 An unknown key is an error. Paths are relative to the file. Durations are written as 500ms, 30s, 24h or 90d.
+A key takes a string, unless its default or a note in brackets shows another type. A default such as 1 marks an integer,
+and 1.0 any number.
 `
 
 // docs/reference/configuration.md has every key with its type, its default and the comment of its
 // field.
 func TestReference(t *testing.T) {
-	r := &reference{T: t, sections: map[reflect.Type]string{}, packages: map[string][]*ast.File{}}
+	r := &reference{T: t, sections: map[reflect.Type]string{}, topRows: map[string]bool{},
+		packages: map[string][]*ast.File{}}
 	r.page.WriteString(referenceHead)
 	r.section("## Job", "", "Read by `choir job submit FILE`.", reflect.ValueOf(job.Defaults()))
 	node, coordinator := daemonDefaults(t)
@@ -87,13 +90,14 @@ type reference struct {
 	page strings.Builder
 	// the key under which each struct is described; other uses link to it
 	sections map[reflect.Type]string
+	topRows  map[string]bool        // the rows of each file's top level, to find shared keys
 	packages map[string][]*ast.File // by import path
 }
 
-// section writes the table of a struct's keys, and then a section for each struct inside it.
+// section writes the table of a struct's keys, and then a section for each struct inside it. It
+// describes each key once, and only names those that have a heading or that nodes also have.
 func (r *reference) section(heading, prefix, about string, defaults reflect.Value) {
-	fmt.Fprintf(&r.page, "\n%s\n\n%s\n\n| key | type | default | description |\n|---|---|---|---|\n",
-		heading, about)
+	var rows, nested, shared []string
 	var later []func()
 	for _, f := range yamlfile.Fields(defaults) {
 		key := prefix + f.Key
@@ -104,17 +108,57 @@ func (r *reference) section(heading, prefix, about string, defaults reflect.Valu
 		}
 		text, stated := splitDefault(comment)
 		text = markdown(sentenceStart.ReplaceAllStringFunc(text, strings.ToLower))
+		value, intro := defaultOf(f, stated), ""
 		if inner := structIn(f.Value); inner.IsValid() && r.sections[inner.Type()] == "" {
 			r.sections[inner.Type()] = key
-			about := strings.ToUpper(text[:1]) + text[1:] + "."
-			later = append(later, func() { r.section("### "+key, key+".", about, inner) })
+			if value == noDefault && strings.HasPrefix(r.typeName(f.Value.Type()), "[section]") {
+				intro = strings.ToUpper(text[:1]) + text[1:] + "."
+			}
+			later = append(later, func() { r.section("### "+key, key+".", intro, inner) })
 		}
-		fmt.Fprintf(&r.page, "| `%s` | %s | %s | %s |\n", f.Key, r.typeName(f.Value.Type()),
-			defaultOf(f, stated), text)
+		row := keyRow(f.Key, r.typeName(f.Value.Type()), value, text)
+		switch {
+		case intro != "":
+			nested = append(nested, fmt.Sprintf("[`%s`](#%s)", f.Key, strings.ReplaceAll(key, ".", "")))
+		case prefix == "" && r.topRows[row]:
+			shared = append(shared, "`"+f.Key+"`")
+		default:
+			rows = append(rows, row)
+		}
+		if prefix == "" {
+			r.topRows[row] = true
+		}
 	}
+	fmt.Fprintf(&r.page, "\n%s\n\n", heading)
+	if about != "" {
+		fmt.Fprintf(&r.page, "%s\n\n", about)
+	}
+	if len(nested) > 0 {
+		fmt.Fprintf(&r.page, "Sections: %s.\n\n", strings.Join(nested, ", "))
+	}
+	if len(shared) > 0 {
+		fmt.Fprintf(&r.page, "These keys are the same as for a [node](#node): %s.\n\n",
+			strings.Join(shared, ", "))
+	}
+	r.page.WriteString("| key | default | description |\n|---|---|---|\n" + strings.Join(rows, ""))
 	for _, write := range later {
 		write()
 	}
+}
+
+// literal matches a default that shows its type, such as 20, 1e-5, 500ms, 10% or true.
+var literal = regexp.MustCompile(`^(\d[\w.%-]*|true|false)$`)
+
+// keyRow returns a key's table row. It names the type unless that is string or the default shows it.
+func keyRow(key, typeName, value, text string) string {
+	key = "`" + key + "`"
+	switch {
+	case typeName != "string" && !literal.MatchString(value):
+		key += " (" + typeName + ")"
+	case typeName == "number" && !strings.ContainsAny(value, ".e"):
+		value += ".0"
+	}
+	return fmt.Sprintf("| %s | %s | %s |\n", key, value, text)
 }
 
 // structIn returns v if it is a struct, the struct that v contains, or else the zero Value.
@@ -175,6 +219,8 @@ var sentenceStart = regexp.MustCompile(`^(A|The|For|How|One|Whether) `)
 // wholeUnits removes trailing zero units from a duration such as 24h0m0s.
 var wholeUnits = strings.NewReplacer("h0m0s", "h", "m0s", "m")
 
+const noDefault = "–"
+
 // defaultOf returns a field's default. It prefers the value that choir sets, then the "usual"
 // struct tag, then the default stated in the field's comment.
 func defaultOf(f yamlfile.Field, stated string) string {
@@ -190,7 +236,7 @@ func defaultOf(f yamlfile.Field, stated string) string {
 	}
 	if v.Kind() == reflect.Struct ||
 		v.IsZero() && !v.CanInt() && !v.CanUint() && !v.CanFloat() && v.Kind() != reflect.Bool {
-		return "–"
+		return noDefault
 	}
 	return fmt.Sprint(v.Interface())
 }

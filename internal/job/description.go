@@ -149,8 +149,7 @@ type Description struct {
 	StudentRate float64 `yaml:"student_rate"`
 
 	// minimum protocol version that a node must support; 0 means any. A nonzero value also selects
-	// that version's default settings. The value 4 selects the newest defaults, even if some nodes
-	// are older
+	// that version's default settings, even if some nodes are older
 	Protocol uint32 `yaml:"protocol"`
 	// if goal is not set: percentage of the active nodes that must be online for a round to open
 	PresentPercent uint32        `yaml:"present_percent"`

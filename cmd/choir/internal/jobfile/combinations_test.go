@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +19,7 @@ import (
 
 const private = "privacy: {protect: example, epsilon: 3, user: customer}"
 
-// Trees require tabular data, not the purchase sequences that the table's other columns use.
+// Trees require tabular data, not the purchase sequences that the other kinds of jobs use.
 const trees = "architecture: {name: trees}"
 
 const external = "architecture: {name: external, model: start.safetensors}"
@@ -26,7 +27,7 @@ const external = "architecture: {name: external, model: start.safetensors}"
 // window holds the lines that let a private job recur.
 const window = "\nwindow: 30d\nvalidation: rows.csv"
 
-// Each column and row of the table is a line of a job file.
+// Each kind of job and each setting is a line of a job file.
 var (
 	kindsOfJobs = [][2]string{
 		{"network", ""},
@@ -58,10 +59,11 @@ const tableHead = `# Compatibility of settings
 
 Some job settings require capabilities that not every model or privacy mode has. ` +
 	"`choir job submit`" + ` rejects
-such a job and suggests a fix. Each column below is a kind of job; "private" means DP-SGD and "masked"
-means secure aggregation. A number refers to the missing capability in the list under the table.
-[Devices](#devices) have a separate table.
+such a job and suggests a fix. The table covers a sample of settings, and lists strategies by name. A kind of job
+accepts those that appear only in other kinds' rows. "Private" means DP-SGD, and "masked" means secure aggregation.
 
+| kind of job | capability that the combination lacks | rejected settings |
+|---|---|---|
 `
 
 const tableFoot = `
@@ -90,9 +92,11 @@ These restrictions apply to all models:
 const devicesHead = `
 ## Devices
 
-A job for [devices](../how-to/devices.md) has further limits, which depend on its privacy section. The model is a
-network unless the row selects another.
+A job for [devices](../how-to/devices.md) has further limits, which depend on its privacy section:
+` + "`updates: plain`, `updates: masked` or `protect: node`" + `. The model is a network unless the setting selects another.
 
+| accepted with | settings |
+|---|---|
 `
 
 const pageFoot = `<!-- Generated from the code by: CHOIR_TIER=ci CHOIR_TEST_REWRITE=1 go test ./cmd/choir/internal/jobfile -run Combinations -->
@@ -102,26 +106,10 @@ const pageFoot = `<!-- Generated from the code by: CHOIR_TIER=ci CHOIR_TEST_REWR
 // matches the results.
 func TestCombinations(t *testing.T) {
 	tier.Long.Require(t)
-	dir, missing := filesOfJobs(t), []string{}
-	table := tableOf(kindsOfJobs, settingsOfJobs, func(lines string) string {
-		r := refusal(t, dir, lines)
-		if r == nil {
-			return "yes"
-		}
-		if !slices.Contains(missing, r.Missing) {
-			missing = append(missing, r.Missing)
-		}
-		number := slices.Index(missing, r.Missing) + 1
-		if r.Part.Key == "every" && refusal(t, dir, lines+window) == nil {
-			return fmt.Sprintf("with `window` (%d)", number)
-		}
-		return fmt.Sprintf("**no** (%d)", number)
-	})
-	for i, what := range missing {
-		table += fmt.Sprintf("%d. %s\n", i+1, what)
-	}
+	dir := filesOfJobs(t)
 	const path = "../../../../docs/reference/combinations.md"
-	page := tableHead + table + tableFoot + devicesHead + devicesTable(t, dir) + pageFoot
+	page := tableHead + conflictsTable(t, dir) + tableFoot + devicesHead + devicesTable(t, dir) +
+		"\n" + pageFoot
 	if tier.Rewrite() {
 		write(t, path, page)
 	}
@@ -130,49 +118,108 @@ func TestCombinations(t *testing.T) {
 	}
 }
 
-// devicesTable returns the table for device jobs. Most of their limits are not capabilities, so any
+// conflictsTable returns a row for each missing capability and the kinds of jobs that it limits,
+// followed by the settings that no kind rejects.
+func conflictsTable(t *testing.T, dir string) string {
+	type conflict struct{ missing, setting string }
+	var conflicts []conflict
+	kinds, rejected := map[conflict][]string{}, map[string]bool{}
+	for _, kind := range kindsOfJobs {
+		for _, setting := range settingsOfJobs {
+			lines := together(kind[1], setting)
+			r := refusal(t, dir, lines)
+			if r == nil {
+				continue
+			}
+			c := conflict{r.Missing, shown(setting)}
+			if r.Part.Key == "every" && refusal(t, dir, lines+window) == nil {
+				c.setting += " without `window`"
+			}
+			if kinds[c] == nil {
+				conflicts = append(conflicts, c)
+			}
+			kinds[c], rejected[setting] = append(kinds[c], kind[0]), true
+		}
+	}
+	var table groupedRows
+	for _, c := range conflicts {
+		table.add(strings.Join(kinds[c], ", ")+" | "+c.missing, c.setting)
+	}
+	var accepted []string
+	for _, setting := range settingsOfJobs {
+		if !rejected[setting] {
+			accepted = append(accepted, shown(setting))
+		}
+	}
+	return table.String() + "\nA plain network accepts all of these. Every kind of job accepts the following:\n" +
+		strings.Join(accepted, ", ") + ".\n"
+}
+
+// devicesTable returns the rows for device jobs. Most of their limits are not capabilities, so any
 // error counts as a refusal. Run the test with -v to see the reasons.
 func devicesTable(t *testing.T, dir string) string {
-	var kinds [][2]string
-	for _, privacy := range []string{"updates: plain", "updates: masked", "protect: node"} {
-		line := "privacy: {" + strings.Replace(privacy, "node", "node, epsilon: 8", 1) + "}"
-		kinds = append(kinds, [2]string{"`" + privacy + "`", line})
-	}
+	modes := []string{"updates: plain", "updates: masked", "protect: node"}
 	settings := slices.Concat([]string{trees, "recommend: baskets", "recommend: counts",
 		"recommend: both", external}, settingsOfJobs)
 	settings = slices.DeleteFunc(settings, func(s string) bool {
 		return s == private || s == masked || strings.Contains(s, "fedbuff") // only for experiments
 	})
-	return tableOf(kinds, settings, func(lines string) string {
-		if !strings.Contains(lines, "recommend:") && !strings.Contains(lines, "architecture:") {
-			lines += "\nrecommend: neural"
+	var table groupedRows
+	for _, setting := range settings {
+		var accepted []string
+		for _, mode := range modes {
+			privacy := "privacy: {" + strings.Replace(mode, "node", "node, epsilon: 8", 1) + "}"
+			lines := together(privacy, setting)
+			if !strings.Contains(lines, "recommend:") && !strings.Contains(lines, "architecture:") {
+				lines += "\nrecommend: neural"
+			}
+			if err := submit(t, dir, lines+"\npopulation: devices"); err != nil {
+				t.Logf("%q: %v", lines, err)
+				continue
+			}
+			accepted = append(accepted, "`"+mode+"`")
 		}
-		err := submit(t, dir, lines+"\npopulation: devices")
-		if err == nil {
-			return "yes"
+		switch len(accepted) {
+		case 0:
+			table.add("none", shown(setting))
+		case len(modes):
+			table.add("all three", shown(setting))
+		default:
+			table.add(strings.Join(accepted, " or "), shown(setting))
 		}
-		t.Logf("%q: %v", lines, err)
-		return "**no**"
-	})
+	}
+	return table.String()
 }
 
-// tableOf returns a Markdown table. cell receives the lines of each job file.
-func tableOf(kinds [][2]string, settings []string, cell func(lines string) string) string {
-	table := "| setting |"
-	for _, kind := range kinds {
-		table += " " + kind[0] + " |"
+// groupedRows holds the rows of a Markdown table whose last cell lists settings. Settings with the
+// same leading cells share a row.
+type groupedRows struct {
+	heads    []string
+	settings [][]string
+}
+
+func (g *groupedRows) add(head, setting string) {
+	if !slices.Contains(g.heads, head) {
+		g.heads, g.settings = append(g.heads, head), append(g.settings, nil)
 	}
-	table += "\n|---|" + strings.Repeat("---|", len(kinds)) + "\n"
-	shorten := strings.NewReplacer(", epsilon: 3, user: customer", "",
-		", model: start.safetensors", "")
-	for _, setting := range settings {
-		table += "| `" + shorten.Replace(setting) + "` |"
-		for _, kind := range kinds {
-			table += " " + cell(together(kind[1], setting)) + " |"
-		}
-		table += "\n"
+	i := slices.Index(g.heads, head)
+	g.settings[i] = append(g.settings[i], setting)
+}
+
+func (g *groupedRows) String() string {
+	var rows strings.Builder
+	for i, head := range g.heads {
+		fmt.Fprintf(&rows, "| %s | %s |\n", head, strings.Join(g.settings[i], ", "))
 	}
-	return table + "\n"
+	return rows.String()
+}
+
+var strategyLine = regexp.MustCompile(`^strategy: \{name: ([\w-]+).*`)
+
+// shown returns a setting as the page shows it, without the keys that only make the job valid.
+func shown(setting string) string {
+	shorten := strings.NewReplacer(", epsilon: 3, user: customer", "", ", model: start.safetensors", "")
+	return "`" + strategyLine.ReplaceAllString(shorten.Replace(setting), "$1") + "`"
 }
 
 func TestNoJobTrainsAForest(t *testing.T) {
