@@ -26,7 +26,7 @@ type Settings struct {
 	Local  LocalSettings `json:"local" yaml:"local"` // local training on each node
 	// federated learning strategy; see docs/reference/strategies.md
 	Strategy StrategySettings `json:"strategy" yaml:"strategy"`
-	// an aggregation rule that tolerates Byzantine nodes; see docs/reference/robustness.md
+	// an aggregation rule that tolerates Byzantine nodes; see docs/reference/strategies.md#robust-rules
 	Robust      RobustSettings `json:"robust" yaml:"robust"`
 	Compression Compression    `json:"compression" yaml:"compression"` // quantisation of updates
 	// clipping and differential privacy; see docs/explanation/differential-privacy.md

@@ -24,5 +24,5 @@ minimum_cohort: 2
 architecture: {name: mlp, hidden: [32]} # widths of the hidden layers
 local: {epochs: 2}                      # passes over a node's data in each round
 strategy: {name: fedavg}                # see docs/reference/strategies.md
-robust: {rule: mean}                    # other rules tolerate Byzantine nodes; see docs/reference/robustness.md
+robust: {rule: mean}                    # other rules tolerate Byzantine nodes; see docs/reference/strategies.md
 privacy: {mechanism: none}              # for differential privacy see docs/explanation/differential-privacy.md

@@ -22,7 +22,7 @@ import (
 type UnsealKeys struct {
 	// how the keys in the data directory (dir) are decrypted at startup: "file",
 	// "systemd-credential" or "passphrase". After a change, run "choir node reseal" or "choir
-	// coordinator reseal"; see docs/how-to/certificates.md#protect-keys-on-disk
+	// coordinator reseal"; see docs/how-to/run-a-federation.md#protect-keys-on-disk
 	Unseal string `yaml:"unseal"`
 	// a file (mode 0600) whose first line is the passphrase, if unseal is "passphrase"; default:
 	// prompt on the terminal

@@ -101,7 +101,7 @@ type File struct {
 	// your program that trains external models; see docs/how-to/trainer.md
 	Trainer node.TrainerConfig `yaml:"trainer"`
 	// the rows that "choir data import" takes from a file that several shops share. A file without
-	// the column is imported whole; see docs/how-to/combined-file.md
+	// the column is imported whole; see docs/how-to/up.md#use-one-file-for-all-shops
 	Rows *RowFilter `yaml:"rows"`
 
 	daemon.LogKeys

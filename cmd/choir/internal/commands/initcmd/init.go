@@ -110,7 +110,7 @@ func (c *Command) checkArguments() (name string, err error) {
 			"choir init returns north.yaml south.yaml west.yaml")
 	case cli.Exists(upfolder.Folder(dir).CoordinatorConfig()):
 		return "", usererr.WithHint(fmt.Errorf("%s already contains a federation", c.Dir),
-			"choose another directory; to change this one's schema, see docs/how-to/change-a-schema.md")
+			"choose another directory; to change this one's schema, see docs/how-to/up.md#change-a-schema")
 	case cmp.Or(c.Parties, len(c.Drafts)) < 2:
 		return "", usererr.Usage("a federation needs at least two parties",
 			"pass each party's draft, or say how many parties will join with --parties N")

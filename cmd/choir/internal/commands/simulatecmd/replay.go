@@ -55,7 +55,7 @@ evaluates the nodes' predictions, adds the period's rows to the nodes, and runs 
 Nothing leaves this machine.
 
 It writes schema.yaml, job.yaml (unless you pass --job) and report.html, which plots the metrics
-over time. docs/how-to/replay.md explains the metrics and the keys of -o json.
+over time. docs/how-to/compare.md explains the metrics and the keys of -o json.
 
 Example: choir simulate replay orders.csv --label returned --every 7d --model trees`
 }

@@ -132,7 +132,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintf(t.Err, "note: column %s seems to identify people, so choir up will start one node "+
 			"for the whole file. Otherwise, each person's identifier would appear in %s, and the audit "+
 			"log would keep it permanently as a node name. If the values are shops, see "+
-			"docs/how-to/combined-file.md\n", c.NodesBy, shopsfile.Name)
+			"docs/how-to/up.md#use-one-file-for-all-shops\n", c.NodesBy, shopsfile.Name)
 	} else if r.Groups != nil {
 		var groups []shopsfile.Group
 		for _, g := range r.Groups {

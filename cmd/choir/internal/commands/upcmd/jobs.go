@@ -86,7 +86,7 @@ func (j *folderJob) warnAboutLabelOf(other *folderJob) {
 	err := fmt.Errorf("column %s is the label of job %s, but an input of job %s", other.schema.Label,
 		other.jobOnDisk.Name, j.jobOnDisk.Name)
 	j.warn(usererr.WithHint(err, "unless its value is known at prediction time, move it from columns "+
-		"to ignore in "+j.job.SchemaFile+"; see docs/how-to/several-jobs.md"))
+		"to ignore in "+j.job.SchemaFile+"; see docs/how-to/up.md#run-several-jobs"))
 }
 
 // readPositive finds each shop's `positive` option, the only format option that depends on the

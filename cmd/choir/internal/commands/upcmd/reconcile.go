@@ -82,7 +82,7 @@ func (j *folderJob) reconcile(s *shop, schema string) (importState, error) {
 		return had, usererr.WithHint(fmt.Errorf("the node's table is named %s, but the schema is "+
 			"named %s",
 			tables[0].Name, j.schema.Name), fmt.Sprintf("set name: %s in %s; to create a second table, "+
-			"see docs/how-to/several-jobs.md", tables[0].Name, j.job.SchemaFile))
+			"see docs/how-to/up.md#run-several-jobs", tables[0].Name, j.job.SchemaFile))
 	default:
 		had = importState{}
 	}
@@ -107,7 +107,8 @@ func (j *folderJob) refilledTableWarning(s *shop) error {
 		"%s has not been imported again. Unless you have restored a backup, the earlier rows are "+
 		"still missing",
 		j.subject(s), s.File)
-	return usererr.WithHint(err, "see docs/how-to/recover-up.md; this warning is not repeated")
+	return usererr.WithHint(err,
+		"see docs/how-to/up.md#recover-lost-data-or-keys; this warning is not repeated")
 }
 
 // unknownFileWarning returns the warning about a file that the node may have imported before

@@ -105,7 +105,7 @@ func (d *deployment) lostNodeError(s *shop, err error) error {
 	return usererr.WithHint(err, fmt.Sprintf("restore %s from a copy and restart choir up. If you "+
 		"have no copy: (1) rename the shop in %s, because node names cannot be reused; (2) restart "+
 		"choir up; (3) run choir cluster revoke %s. The new node starts with only the shop's file and "+
-		"has no record of earlier erasures. To restore a backup, see docs/how-to/recover-up.md",
+		"has no record of earlier erasures. To restore a backup, see docs/how-to/up.md#recover-lost-data-or-keys",
 		s.config.Dir, d.folder.Path(shopsfile.Name),
 		s.Name))
 }
@@ -150,7 +150,7 @@ func (d *deployment) warnAboutRevoked(ctx context.Context) {
 		if revoked[s.Name] {
 			err := fmt.Errorf("node %s is revoked, so it no longer trains or receives new releases", s.Name)
 			d.warn(usererr.WithHint(err, d.removalHint(s)+"; or rename the shop in that file, and move "+
-				"its rows as described in docs/how-to/recover-up.md"))
+				"its rows as described in docs/how-to/up.md#recover-lost-data-or-keys"))
 		}
 	}
 }

@@ -50,10 +50,10 @@ private. If job.yaml specifies stronger privacy protection than the existing job
 paused.
 
 To run several jobs, list them in shops.yaml, as in jobs: [job.yaml, late/job.yaml]; see
-docs/how-to/several-jobs.md.
+docs/how-to/up.md.
 
 If a shop's node is damaged or has left the federation, choir up prints a warning and the other
-nodes keep serving; see docs/how-to/recover-up.md. You can move the directory, but a copy of it does
+nodes keep serving; see docs/how-to/up.md. You can move the directory, but a copy of it does
 not start if choir finds the original. Never run both. To add other machines, see
 docs/how-to/grow.md.
 
