@@ -104,7 +104,7 @@ class OldFlower(System):
         self.expect_server()
         for n in self.clients:
             self.start(n, f"python3 flower_old.py {PORT}")
-        self.expect_clients("connecting")
+        self.expect("the clients", lambda: "all connected" in read("server.log"))
 
     def submit(self) -> None:
         Path("submitted").touch()

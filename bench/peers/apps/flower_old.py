@@ -24,6 +24,7 @@ class FedAvg(flwr.server.strategy.FedAvg):
     def initialize_parameters(self, client_manager: Any) -> Any:
         parameters = flwr.common.ndarrays_to_parameters([work.first()])
         client_manager.wait_for(self.clients)
+        print("all connected", flush=True)
         while not Path("submitted").exists():
             time.sleep(0.01)
         return parameters
@@ -39,6 +40,5 @@ if sys.argv[2:]:
         config=flwr.server.ServerConfig(num_rounds=int(sys.argv[3])),
     )
 else:
-    print("connecting", flush=True)
     client = Client().to_client()
     flwr.client.start_client(server_address=address, root_certificates=root, client=client)
