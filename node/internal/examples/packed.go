@@ -67,7 +67,7 @@ func (s *rows) pack(stats *schemas.Statistics) (*exampleSet, error) {
 	}
 	set, periods := &exampleSet{packed: p}, schemas.PeriodsOf(s.DatedSchema())
 	width, at := len(p.columns), 0
-	batch := family.ChunkRows(width)
+	batch := min(family.ChunkRows(width), s.rowsThatFit(s.scanBytes()))
 	x := make([]float32, batch*width)
 	err := s.inOrder(batch, func(rows []schemas.Row) error {
 		if at+len(rows) > s.n {

@@ -9,7 +9,6 @@ import (
 	"hash"
 	"maps"
 	"math"
-	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/datasets"
@@ -290,7 +289,7 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	case n*each <= room && !(tally && changes):
 		r.reserve(n*each, r.scanBytes())
 		kept, err = s.matrix(stats, false)
-	case tally && !changes && packs && n*packedEach+scoreBytes <= room:
+	case tally && !changes && packs && scoreBytes <= min(room-n*packedEach, r.maxBytes/2):
 		r.reserveScores(scoreBytes)
 		r.reserve(n*packedEach, r.scanBytes())
 		kept, err = s.pack(stats)
@@ -319,7 +318,8 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	}
 	k.sets[store.Train], k.streamed = kept, kept.packed != nil
 	work.X, work.Y, work.Cache = kept.x, kept.y, &k.cache
-	family.SetCalibration(work.Cache, &kept.calibration)
+	// The cache can outlive the examples, so it must not point into them.
+	family.SetCalibration(work.Cache, new(kept.calibration))
 	switch {
 	case kept.packed != nil:
 		work.Source = kept.packed
@@ -364,14 +364,18 @@ func (r *Reader) Evaluate(
 		if r.gathers {
 			room, bytes = r.maxBytes/8, bytes+8*int64(r.snapshot.Count(store.Train))
 		}
-		load := func() (*exampleSet, error) { return s.matrix(stats, true) }
-		if each, packs := packedBytes(stats.Schema()); bytes > room && packs {
-			// Pack only if the outputs can be cached too, which saves more as the trees grow.
-			if packed := n * each; packed+4*n*int64(outputs) <= room {
-				bytes, load = packed, func() (*exampleSet, error) { return s.pack(stats) }
-			}
-		}
-		if bytes > room {
+		var set *exampleSet
+		packedEach, packs := packedBytes(stats.Schema())
+		switch {
+		case bytes <= room:
+			r.reserve(bytes, r.scanBytes())
+			set, err = s.matrix(stats, true)
+		// Pack only if the outputs can be cached too, which saves more as the trees grow.
+		case packs && n*(packedEach+4*int64(outputs)) <= room:
+			bytes = n * packedEach
+			r.reserve(bytes, r.scanBytes())
+			set, err = s.pack(stats)
+		default:
 			p = r.incremental(p, 4*n*int64(outputs), room)
 			r.reserve(0, r.scanBytes())
 			err := s.each(true, func(rows []schemas.Row, has [][]int32) error {
@@ -380,11 +384,10 @@ func (r *Reader) Evaluate(
 			})
 			return sum, err
 		}
-		r.reserve(bytes, r.scanBytes())
-		if k.sets[store.Validation], err = load(); err != nil {
+		if err != nil {
 			return sum, err
 		}
-		k.sets[store.Validation].spareBytes = room - bytes
+		set.spareBytes, k.sets[store.Validation] = room-bytes, set
 	}
 	v := k.sets[store.Validation]
 	if v.packed != nil {
@@ -435,35 +438,6 @@ func (r *Reader) Each(part store.Part, do func(rows []schemas.Row) error) error 
 		return err
 	}
 	return s.each(false, func(rows []schemas.Row, _ [][]int32) error { return do(rows) })
-}
-
-// Sample is like Each, but does not compute the rows' history features, which is most of the work.
-// It returns copies of the rows that `take` selects, with those features.
-func (r *Reader) Sample(
-	part store.Part, do func(rows []schemas.Row), take func() bool,
-) (sample []schemas.Row, err error) {
-	s, err := r.used(part)
-	if err != nil {
-		return nil, err
-	}
-	usesIndex := s.usesIndex()
-	s.withoutHistory = true
-	err = s.each(false, func(rows []schemas.Row, _ [][]int32) error {
-		do(rows)
-		for _, row := range rows {
-			if !take() {
-				continue
-			}
-			if usesIndex {
-				if err := s.fillHistory(row); err != nil {
-					return &ReadError{err}
-				}
-			}
-			sample = append(sample, slices.Clone(row))
-		}
-		return nil
-	})
-	return sample, err
 }
 
 // Digest writes the training and validation rows to a hash.

@@ -4,7 +4,37 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store"
 )
+
+// Sample is like Each, but does not compute the rows' history features, which is most of the work.
+// It returns copies of the rows that `take` selects, with those features.
+func (r *Reader) Sample(
+	part store.Part, do func(rows []schemas.Row), take func() bool,
+) (sample []schemas.Row, err error) {
+	s, err := r.used(part)
+	if err != nil {
+		return nil, err
+	}
+	usesIndex := s.usesIndex()
+	s.withoutHistory = true
+	err = s.each(false, func(rows []schemas.Row, _ [][]int32) error {
+		do(rows)
+		for _, row := range rows {
+			if !take() {
+				continue
+			}
+			if usesIndex {
+				if err := s.fillHistory(row); err != nil {
+					return &ReadError{err}
+				}
+			}
+			sample = append(sample, slices.Clone(row))
+		}
+		return nil
+	})
+	return sample, err
+}
 
 // SampleUntil returns about a thousand of the training and validation rows that arrived up to the
 // given position, converted to the reader's schema. It takes runs of consecutive rows from a few
