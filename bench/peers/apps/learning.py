@@ -6,6 +6,7 @@ import functools
 import gzip
 import os
 import time
+import zlib
 from pathlib import Path
 
 import numpy as np
@@ -24,10 +25,14 @@ def first() -> np.ndarray:
 def train(weights: np.ndarray) -> np.ndarray:
     """Logs which model arrived, and returns it after an epoch of SGD. n1 also logs its accuracy."""
     trial, client = Path(os.environ["TRIAL"]), os.environ["ROLE"]
-    # Flower starts a process for each training, so only the log can count them.
-    with (trial / "trainings").open("a+") as log:
-        log.seek(0)
-        log.write(f"{client} {log.read().split().count(client)} {time.monotonic()}\n")
+    # A model's number is how many other models the client has seen. Flower starts a process for
+    # each training, so their checksums are kept in a file.
+    with (trial / f"{client}.models").open("a+") as seen:
+        seen.write(f"{zlib.crc32(weights.tobytes())}\n")
+        seen.seek(0)
+        number = len(set(seen)) - 1
+    with (trial / "trainings").open("a") as log:
+        log.write(f"{client} {number} {time.monotonic()}\n")
 
     weights = np.array(weights)
     ends = np.cumsum([np.prod(shape) for shape in SHAPES])
