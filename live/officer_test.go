@@ -65,7 +65,7 @@ func TestEachQuestionHasOneCommand(t *testing.T) {
 	table, _, _ = strings.Cut(table, "\n\n")
 	run := strings.Split(strings.Join(commandsOf(t, "how-to/audit"), ""), "\n")
 	command := regexp.MustCompile("`choir ([^`]*)`")
-	for _, row := range strings.Split(table, "\n") {
+	for _, row := range strings.Split(strings.TrimSpace(table), "\n") {
 		found := command.FindAllStringSubmatch(row, -1)
 		if len(found) != 1 {
 			t.Errorf("%d commands in %q", len(found), row)
