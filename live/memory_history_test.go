@@ -63,7 +63,7 @@ func TestMemoryOfHistory(t *testing.T) {
 	defer g.stop()
 	stage := func(name string) {
 		peak := g.peak()
-		t.Logf("%s: %.0f MiB, %.1f s", name, float64(peak)/(1<<20), time.Since(began).Seconds())
+		t.Logf("%s: %.0f MiB, %.2f s", name, float64(peak)/(1<<20), time.Since(began).Seconds())
 		if peak > 128<<20 {
 			t.Error("want at most 128 MiB")
 		}

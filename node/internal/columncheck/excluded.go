@@ -21,6 +21,7 @@ type exclusionCounter struct {
 }
 
 // columnMismatch is a column of the job's schema that the table lacks or defines differently.
+// Columns that the node computes from history are in no table, and are not mismatches.
 type columnMismatch struct {
 	*review.ColumnCount
 	kind        schemas.Kind
@@ -51,7 +52,7 @@ func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
 	for i, c := range job.Columns {
 		same := func(own schemas.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }
 		summed := c.Name == job.Label && schemas.HasTotals(job) // the job's range is not for lines
-		if !summed && !slices.ContainsFunc(table.Columns, same) {
+		if !summed && !c.FromHistory && !slices.ContainsFunc(table.Columns, same) {
 			d := columnMismatch{&l.Columns[i], c.Kind, c.Required || c.Name == job.Label,
 				spanOf(table, c.Name), spanOf(job, c.Name), nil}
 			if c.Open {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -56,5 +57,21 @@ func TestRareValuesOfAnOpenColumnAreNoGap(t *testing.T) {
 		if (len(lines) > 0) != (c.want > 0) {
 			t.Errorf("%s: node status has %q", name, lines)
 		}
+	}
+}
+
+// Without a mismatch, counting needs no scan of the table.
+func TestHistoryColumnsAreNoMismatch(t *testing.T) {
+	table := &schemas.Schema{Name: "payments", Unit: "row", Label: "fraud", LabelDelay: "7d",
+		History: &schemas.History{By: []string{"customer"}},
+		Columns: []schemas.Column{{Name: "at", Kind: schemas.Time}, {Name: "customer", Owner: true},
+			{Name: "fraud", Kind: schemas.Boolean}}}
+	table.Complete()
+	job := schemas.WithHistoryColumns(table)
+	if len(job.Columns) == len(table.Columns) {
+		t.Fatal("the job has no history columns")
+	}
+	if got := newExclusionCounter(table, job).mismatches; len(got) > 0 {
+		t.Errorf("%d mismatches", len(got))
 	}
 }
