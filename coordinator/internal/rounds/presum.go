@@ -81,7 +81,12 @@ func (k *Collector) extraDelay() time.Duration {
 	if len(k.taken) >= k.expected {
 		return 0
 	}
-	wait := time.Duration(k.pending[0].PayloadSize()) * time.Second / batchDelayRate
+	size := k.pending[0].PayloadSize()
+	if updatecodec.IsPlain(k.adder) && !defersSum(k.pending[0].Node) {
+		// Compression does not make a batch's sum cheaper, so count the update's size as float32.
+		size = max(size, int64(k.adder.SumBytes()/2))
+	}
+	wait := time.Duration(size) * time.Second / batchDelayRate
 	return min(wait.Truncate(batchIdleDelay), maxExtraDelay)
 }
 

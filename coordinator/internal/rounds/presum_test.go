@@ -40,6 +40,18 @@ func TestLargeUpdatesShareABatch(t *testing.T) {
 	})
 }
 
+func TestSmallUpdatesOfALargeModelShareABatch(t *testing.T) {
+	withLargeUpdates(t, func(l *testLeader, r *state.Round, _ *fedavg.Update) {
+		u := l.update(r, 2, 1) // one byte per coordinate
+		l.send(r, "a", u)
+		l.pass(2 * batchIdleDelay)
+		l.send(r, "b c", u)
+		if r = l.closedWith(r, u, u, u); len(r.Batches) != 1 {
+			t.Errorf("%d batches", len(r.Batches))
+		}
+	})
+}
+
 func TestLargeUpdatesDoNotWaitForAStraggler(t *testing.T) {
 	withLargeUpdates(t, func(l *testLeader, r *state.Round, u *fedavg.Update) {
 		l.send(r, "a b", u)
