@@ -87,10 +87,13 @@ func TestShopWithARealNode(t *testing.T) {
 	ann.get("/").expect("picks", ids(inCollection("Coffee"))...)
 	bob.get("/").expect("picks", ids(inCollection("Bath"))...)
 
-	// The name filter puts the robe fifth of six, but it goes with towels.
-	got := bob.get("/products/towels").get("/search?q=Linen").section("results")
-	if len(got) != len(named("linen")) || !slices.Contains(got[:3], "robe") {
-		t.Errorf("after towels, the results for linen are %v", got)
+	// The README suggests this search.
+	guest := newVisitor(t, shop)
+	before := guest.get("/search?q=Linen").section("results")
+	after := guest.get("/products/plate").get("/search?q=Linen").section("results")
+	if len(after) != len(named("linen")) ||
+		slices.Index(after, "napkins") >= slices.Index(before, "napkins") {
+		t.Errorf("a plate changes the results for linen from %v to %v", before, after)
 	}
 	for query, collection := range map[string]string{"cosy": "Living", "绿植": "Plants"} {
 		newVisitor(t, shop).get("/search?q="+url.QueryEscape(query)).
