@@ -263,7 +263,7 @@ func FuzzDraftOfTables(f *testing.F) {
 	values := strings.Split(`|NA|?|0|1|2|7|77.0|-3|007|1.5|1e3|1e17|$5|5%|1,5|1,500|1.500|1 234|`+
 		`yes|no|是|a|b|u1|i1|C10482|Anna Haas|a@b.c|where is my parcel|3 4|2026-03-04|21/3/2026|3/4/2026|`+
 		`16:30|1767225600|20260304|46082|13812345678|12" x|!`, "|")
-	for _, seed := range []uint64{1, 2, 3, 2502, 2679, 2801, 5810} {
+	for _, seed := range []uint64{1, 2, 3, 2502, 2599, 2679, 2801, 5810} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {

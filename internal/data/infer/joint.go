@@ -164,6 +164,7 @@ func (c *collection) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.openCategories(out.Schema)
 	out.Warnings = slices.Concat(c.skipOutliers(out), warnings, unseen, out.Warnings)
 	out.Remarks = append(out.Remarks, named(c.eventRemark)...)
 	c.skipUndated(out.Schema)

@@ -266,11 +266,32 @@ func (c *collection) skipOutliers(d *Draft) (warnings []string) {
 // example, "tbd" is invalid in a numeric column but valid in a text column.
 func (s *outliers) matters(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
-		named := SameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)
-		listed := slices.ContainsFunc(c.Categories, func(w string) bool { return s.rows[w] != nil })
-		return named && !listed && !c.Filled && c.OneOf == nil && (c.Kind == schemas.Numeric ||
+		return s.areUnlistedIn(&c) && !c.Filled && c.OneOf == nil && (c.Kind == schemas.Numeric ||
 			c.Kind == schemas.Time || c.Kind == schemas.Boolean || c.Name == schema.Label)
 	})
+}
+
+// areUnlistedIn reports whether c is the outliers' column, and lists none of them as a category.
+func (s *outliers) areUnlistedIn(c *schemas.Column) bool {
+	named := SameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)
+	return named && !slices.ContainsFunc(c.Categories, func(w string) bool { return s.rows[w] != nil })
+}
+
+// openCategories lets the drafted categories of numbers, such as hours, read their outliers as
+// missing values.
+func (c *collection) openCategories(drafted *schemas.Schema) {
+	for i := range drafted.Columns {
+		column := &drafted.Columns[i]
+		if column.Kind != schemas.Category || column.Key || column.Required ||
+			column.Name == drafted.Label {
+			continue
+		}
+		for _, e := range c.files {
+			for _, s := range e.outliers {
+				column.Open = column.Open || s.areUnlistedIn(column)
+			}
+		}
+	}
 }
 
 // inSuggestedDate reports whether the cells are in an ignored date that may become an input.
