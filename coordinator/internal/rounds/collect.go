@@ -236,7 +236,7 @@ func (k *Collector) nextBatch(
 		k.mu.Lock()
 		n, busy, longer := len(k.pending), k.receiving > 0, time.Duration(0)
 		if n > 0 {
-			longer = k.extraDelay()
+			longer = k.extraDelay(len(k.rounds.Replica.State().Coordinators))
 		}
 		complete := n > 0 && (!open || !busy && (k.reachesGoal(n) || len(k.taken) == k.expected))
 		k.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
@@ -48,6 +49,18 @@ func TestSmallUpdatesOfALargeModelShareABatch(t *testing.T) {
 		l.send(r, "b c", u)
 		if r = l.closedWith(r, u, u, u); len(r.Batches) != 1 {
 			t.Errorf("%d batches", len(r.Batches))
+		}
+	})
+}
+
+func TestSmallUpdatesDoNotWaitWithSeveralCoordinators(t *testing.T) {
+	withLargeUpdates(t, func(l *testLeader, r *state.Round, _ *fedavg.Update) {
+		l.send(r, "a", l.update(r, 2, 1))
+		k := l.Collector(attempt.Of(r.Key(testJob)), nil, false)
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if one, three := k.extraDelay(1), k.extraDelay(3); three >= one {
+			l.t.Errorf("the batch waits %v with one coordinator and %v with three", one, three)
 		}
 	})
 }
