@@ -277,13 +277,12 @@ func (s *outliers) areUnlistedIn(c *schemas.Column) bool {
 	return named && !slices.ContainsFunc(c.Categories, func(w string) bool { return s.rows[w] != nil })
 }
 
-// openCategories lets the drafted categories of numbers, such as hours, read their outliers as
-// missing values.
+// openCategories opens the drafted categories of numbers, such as hours, that have outliers. An
+// import then adds such a value as a category, or reads it as missing if the schema cannot grow.
 func (c *collection) openCategories(drafted *schemas.Schema) {
 	for i := range drafted.Columns {
 		column := &drafted.Columns[i]
-		if column.Kind != schemas.Category || column.Key || column.Required ||
-			column.Name == drafted.Label {
+		if column.Kind != schemas.Category || column.Required || column.Name == drafted.Label {
 			continue
 		}
 		for _, e := range c.files {
