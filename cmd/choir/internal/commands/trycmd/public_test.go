@@ -112,7 +112,11 @@ func TestPublicTablesKeepTheirValidInputs(t *testing.T) {
 	} {
 		for _, e := range exports {
 			t.Run(filepath.Dir(e.file)+"/"+e.by, func(t *testing.T) {
-				_, r := e.check(t, &Command{Label: label}, label)
+				c := &Command{Label: label}
+				if e.file == sales { // a forecast uses such inputs only if they are declared as plans
+					c.Keep = []string{"discount", "holiday", "campaign"}
+				}
+				_, r := e.check(t, c, label)
 				if r == nil && label == "item" { // a purchase history has no inputs to check
 					return
 				}
