@@ -175,6 +175,13 @@ func (m Model) rarePairs(sets [][]int32, rank []int, capacity int) (pairs []scor
 			}
 		}
 	}
+	rare := 0
+	for item := range buyers {
+		if rank[item] < 0 && buyers[item] != nil {
+			rare++
+		}
+	}
+	pairs = make([]scoredPair, 0, rare*maxRarePairs) // growing it would double the peak memory
 	counts, best := make([]int32, m.ids()), ranking{}
 	var others []int32
 	for a := range int32(m.ids()) {

@@ -59,6 +59,16 @@ func (l *Log) Add(s *schemas.Schema, row schemas.Row, use Use) {
 	}
 }
 
+// Load calls `fill`, which adds about n rows to the empty log and does nothing else with it. The
+// rows of a purchase log then take less memory; see timeline.Index.Load.
+func (l *Log) Load(n int, fill func()) {
+	if l.events != nil {
+		fill()
+		return
+	}
+	l.customers.Load(n, fill)
+}
+
 // Remove undoes an earlier Add of the row.
 func (l *Log) Remove(s *schemas.Schema, row schemas.Row) {
 	if l.events != nil {

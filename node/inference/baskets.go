@@ -79,14 +79,16 @@ func (p *purchases) load(table *store.Store, limit int, pause func() error) erro
 	if err != nil {
 		return err
 	}
-	err = eachRow(sn, pause, func(row schemas.Row) {
+	add := func(row schemas.Row) {
 		if row[at] == oldest {
 			ties--
 		}
 		if row[at] > oldest || row[at] == oldest && ties >= 0 {
 			p.add(own, row, at)
 		}
-	})
+	}
+	rows := min(rowsIn(sn), cmp.Or(limit, math.MaxInt))
+	p.Log.Load(rows, func() { err = eachRow(sn, pause, add) })
 	if err != nil {
 		return err
 	}

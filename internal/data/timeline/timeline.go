@@ -12,7 +12,8 @@ type Index[E any] struct {
 	// its first event that may be out of order.
 	Changed map[float64]int32
 
-	events int
+	events  int
+	loading *loading[E] // nil except during Load
 }
 
 // New returns an empty index.
@@ -37,11 +38,15 @@ func (x *Index[E]) Touch(entity float64, from int) (first bool) {
 func (x *Index[E]) Add(entity float64, e E) {
 	events := x.Events[entity]
 	x.Touch(entity, len(events))
+	x.events++
+	if x.loading != nil {
+		x.loading.add(entity, e)
+		return
+	}
 	if len(events) == cap(events) { // append would double the capacity
 		events = append(make([]E, 0, len(events)+len(events)/4+2), events...)
 	}
 	x.Events[entity] = append(events, e)
-	x.events++
 }
 
 // Delete removes those events of an entity, from the given position on, that `drop` selects. It

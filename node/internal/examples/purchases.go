@@ -34,7 +34,7 @@ func (r *Reader) PurchasesSince(model *schemas.Schema, after Mark, until int64) 
 	r.reserve(0, min(int64(s.n)*holdingBytes, r.maxBytes))
 	log, own := basket.NewLog(model), r.snapshot.Schema()
 	s.stamped = true
-	err = Stored{s}.Each(r.Err, func(row schemas.Row) {
+	add := func(row schemas.Row) {
 		switch {
 		case Mark{s.at.arrived, s.at.position}.Compare(after) > 0:
 			log.Add(own, row, basket.Test)
@@ -43,7 +43,8 @@ func (r *Reader) PurchasesSince(model *schemas.Schema, after Mark, until int64) 
 		default:
 			log.Add(own, row, basket.Validate)
 		}
-	})
+	}
+	log.Load(s.n, func() { err = Stored{s}.Each(r.Err, add) })
 	return log, err
 }
 
