@@ -76,14 +76,15 @@ const (
 )
 
 // extraDelay returns how much longer than usual the collector waits for a batch to fill, based on
-// the size of the updates. It returns 0 if no more updates are expected. k.mu must be held.
+// the size of the updates and the number of coordinators. It returns 0 if no more updates are
+// expected. k.mu must be held.
 func (k *Collector) extraDelay(coordinators int) time.Duration {
 	if len(k.taken) >= k.expected {
 		return 0
 	}
 	size := k.pending[0].PayloadSize()
 	// Compression does not make a batch's sum cheaper, so count the update's size as float32. With
-	// several coordinators, the expected updates may go elsewhere, and the wait could be in vain.
+	// several coordinators, the expected updates may go to another one, so count only the payload.
 	if coordinators == 1 && updatecodec.IsPlain(k.adder) && !defersSum(k.pending[0].Node) {
 		size = max(size, int64(k.adder.SumBytes()/2))
 	}

@@ -53,7 +53,7 @@ func TestSmallUpdatesOfALargeModelShareABatch(t *testing.T) {
 	})
 }
 
-func TestSmallUpdatesDoNotWaitWithSeveralCoordinators(t *testing.T) {
+func TestSmallUpdatesWaitLessWithSeveralCoordinators(t *testing.T) {
 	withLargeUpdates(t, func(l *testLeader, r *state.Round, _ *fedavg.Update) {
 		l.send(r, "a", l.update(r, 2, 1))
 		k := l.Collector(attempt.Of(r.Key(testJob)), nil, false)

@@ -278,7 +278,7 @@ func (s *outliers) areUnlistedIn(c *schemas.Column) bool {
 }
 
 // openCategories opens the drafted categories of numbers, such as hours, that have outliers. An
-// import then adds such a value as a category, or reads it as missing if the schema cannot grow.
+// import that cannot grow the schema then reads them as missing instead of as errors.
 func (c *collection) openCategories(drafted *schemas.Schema) {
 	for i := range drafted.Columns {
 		column := &drafted.Columns[i]

@@ -120,7 +120,7 @@ func TestPublicTablesKeepTheirValidInputs(t *testing.T) {
 				if r == nil && label == "item" { // a purchase history has no inputs to check
 					return
 				}
-				if r == nil || !r.Checked || r.Excluded != nil {
+				if r == nil || !r.Checked || r.Excluded != nil || r.Kept != nil {
 					t.Fatalf("%+v", r)
 				}
 				var suspects []string
