@@ -1,53 +1,53 @@
 package timeline
 
-// loading holds the events that Load has received, in order of arrival.
+// loading holds the events that Load has received, in order of arrival. Each entity has a slot in
+// `counts`.
 type loading[E any] struct {
-	events  []E
-	owners  []int32           // the number of each event's entity
-	numbers map[float64]int32 // by entity
-	counts  []int32           // events by the number of their entity
+	events []E
+	owners []int32           // the slot of each event's entity
+	slots  map[float64]int32 // by entity
+	counts []int32           // the number of events of each entity
 }
 
-// Load fills an empty index with about n events. `fill` must add them, and may not read or delete
-// any. The result is the same as without Load, but all events share one allocation. This takes
-// about half the memory, because many growing slices fragment the heap.
+// Load fills an empty index with about n events, which `fill` must add. They are invisible until
+// Load returns. All events then share one allocation. This avoids the fragmentation of many growing
+// slices, which can double the heap.
 //
 // An entity that later grows gets its own slice. The shared allocation never shrinks, so load the
 // index again after many changes.
 func (x *Index[E]) Load(n int, fill func()) {
-	l := &loading[E]{events: make([]E, 0, n), owners: make([]int32, 0, n),
-		numbers: map[float64]int32{}}
+	l := &loading[E]{events: make([]E, 0, n), owners: make([]int32, 0, n), slots: map[float64]int32{}}
 	x.loading = l
 	fill()
-	x.loading = nil
+	x.loading, x.Events = nil, make(map[float64][]E, len(l.slots))
 	ends := l.groupByEntity()
-	for entity, number := range l.numbers {
-		end := ends[number]
-		x.Events[entity] = l.events[end-l.counts[number] : end : end]
+	for entity, slot := range l.slots {
+		end := ends[slot]
+		x.Events[entity] = l.events[end-l.counts[slot] : end : end]
 	}
 }
 
 func (l *loading[E]) add(entity float64, e E) {
-	number, known := l.numbers[entity]
+	slot, known := l.slots[entity]
 	if !known {
-		number = int32(len(l.counts))
-		l.numbers[entity], l.counts = number, append(l.counts, 0)
+		slot = int32(len(l.counts))
+		l.slots[entity], l.counts = slot, append(l.counts, 0)
 	}
-	l.counts[number]++
-	l.events, l.owners = append(l.events, e), append(l.owners, number)
+	l.counts[slot]++
+	l.events, l.owners = append(l.events, e), append(l.owners, slot)
 }
 
 // groupByEntity is a stable counting sort in place. It overwrites l.owners, and returns the position
 // after each entity's last event.
 func (l *loading[E]) groupByEntity() (ends []int32) {
 	next := make([]int32, len(l.counts))
-	for number := 1; number < len(next); number++ {
-		next[number] = next[number-1] + l.counts[number-1]
+	for slot := 1; slot < len(next); slot++ {
+		next[slot] = next[slot-1] + l.counts[slot-1]
 	}
 	places := l.owners
-	for i, number := range l.owners {
-		places[i] = next[number]
-		next[number]++
+	for i, slot := range l.owners {
+		places[i] = next[slot]
+		next[slot]++
 	}
 	for i := range places {
 		for to := places[i]; int(to) != i; to = places[i] {
