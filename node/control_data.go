@@ -50,6 +50,11 @@ type Order struct {
 	// request body. Only a dry run uses it, to check the file against that schema.
 	Schema int64 `json:"schema,omitempty"`
 
+	// System, Exports and Replace say how the file meets the stored rows.
+	System  string        `json:"source,omitempty"`
+	Exports store.Exports `json:"exports,omitempty"`
+	Replace bool          `json:"replace,omitempty"`
+
 	// Overlap selects what happens if the file repeats rows of an earlier import and has no key
 	// column. If Overlap is empty, the node's policy decides.
 	Overlap store.Overlap `json:"overlap,omitempty"`
@@ -61,7 +66,8 @@ type Order struct {
 func (o Order) source() store.Source {
 	return store.Source{Name: o.Name, Labels: o.LabelsName, Part: o.Part, Shares: o.Shares,
 		Format: o.Format, Overlap: o.Overlap, Unrelated: o.Unrelated,
-		CSV: o.CSV, Positive: o.Positive, Size: o.Size}
+		CSV: o.CSV, Positive: o.Positive, Size: o.Size,
+		System: o.System, Exports: o.Exports, Replace: o.Replace}
 }
 
 // serveData adds the handlers for data commands under two paths, /v1/data/ and /v1/table/. Requests

@@ -176,7 +176,7 @@ func (c *Controller) DryRun(
 func orderOf(src store.Source) Order {
 	return Order{Name: src.Name, LabelsName: src.Labels, Part: src.Part, Shares: src.Shares,
 		Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size, Overlap: src.Overlap,
-		Unrelated: src.Unrelated}
+		Unrelated: src.Unrelated, System: src.System, Exports: src.Exports, Replace: src.Replace}
 }
 
 func (c *Controller) transfer(

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"choir.example/internal/data/records"
 	"choir.example/internal/platform/diskspace"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/ingest"
@@ -42,6 +43,9 @@ type (
 	// applies only to files without a key column.
 	// See [choir.example/node/store/internal/ingest.Overlap].
 	Overlap = ingest.Overlap
+	// Exports declares what the files of one source hold.
+	// See [choir.example/internal/data/records.Exports].
+	Exports = records.Exports
 	// Imported is the result of an import. See [choir.example/node/store/internal/ingest.Imported].
 	Imported = ingest.Imported
 	// Appended is the result of Append. See [choir.example/node/store/internal/ingest.Appended].
@@ -111,6 +115,13 @@ const (
 	OverlapRefuse = ingest.OverlapRefuse
 )
 
+// The values of Exports.
+const (
+	ExportsComplete = records.Complete // a file holds everything in its period
+	ExportsOrders   = records.Orders   // a file holds whole orders
+	ExportsRows     = records.Rows     // a file holds single rows
+)
+
 // Names of the store's files in the node's directory.
 const (
 	FileName       = engine.FileName
@@ -148,6 +159,10 @@ var (
 	// ErrOverlap means that a file repeats rows of an earlier import, and was rejected because
 	// OverlapRefuse was set.
 	ErrOverlap = ingest.ErrOverlap
+	// An import refuses a file with one of these errors until Source says how to treat it.
+	ErrUndeclared  = ingest.ErrUndeclared  // set Source.Exports
+	ErrOtherSource = ingest.ErrOtherSource // set Source.System, or Source.Replace
+	ErrOlderFile   = ingest.ErrOlderFile   // set Source.Replace
 	// ErrTokenReused means that Append was given an idempotency token that was already used for
 	// different rows.
 	ErrTokenReused = ingest.ErrTokenReused

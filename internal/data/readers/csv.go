@@ -19,6 +19,8 @@ type CSV parse.Config
 type (
 	// Filter selects rows by the value of one column.
 	Filter = parse.Filter
+	// Omission says why a row of a file is not delivered.
+	Omission = parse.Omission
 	// Scoring is the state that the parser shares with a caller of ReadForScoring, which reads a
 	// file for batch prediction.
 	Scoring = parse.Scoring
@@ -30,6 +32,13 @@ type (
 // ErrNoColumn is wrapped by the error returned when a file lacks the column requested by a Filter
 // or by ColumnOf.
 var ErrNoColumn = parse.ErrNoColumn
+
+// The values of Omission.
+const (
+	OmittedOpen     = parse.OmittedOpen
+	OmittedBad      = parse.OmittedBad
+	OmittedFiltered = parse.OmittedFiltered
+)
 
 // Check returns an error that names the first invalid setting.
 func (c CSV) Check() error { return parse.Config(c).Check() }

@@ -130,6 +130,15 @@ func (c *Column) firstWord() float64 {
 	return 0
 }
 
+// WordOf returns the category or listed id that a valid value stands for. ok is false if the column
+// has no list.
+func WordOf(c *Column, x float64) (word string, ok bool) {
+	if len(c.Categories) == 0 || c.Kind == Sequence {
+		return "", false
+	}
+	return c.Categories[int(x-c.firstWord())], true
+}
+
 // After returns a copy of s that is reordered so that the columns and categories of the older
 // schema keep their positions. s must cover the older schema (see Covers). New categories, key
 // columns and owner columns are appended. Any other new column stays after the column that precedes

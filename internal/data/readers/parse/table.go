@@ -155,8 +155,8 @@ func newRecords(r io.Reader, comma rune) *csv.Reader {
 	return records
 }
 
-// records iterates over the CSV records in text, skipping malformed ones.
-func records(text []byte, comma rune) iter.Seq[[]string] {
+// recordsIn iterates over the CSV records in text, skipping malformed ones.
+func recordsIn(text []byte, comma rune) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
 		r := newRecords(newBareQuotes(bytes.NewReader(text), comma, len(text)), comma)
 		for {
@@ -180,7 +180,7 @@ func (t *Table) LookAhead(see func(row []string)) {
 		}
 		return
 	}
-	for row := range records(t.head, t.Separator) {
+	for row := range recordsIn(t.head, t.Separator) {
 		if len(row) >= len(t.Header) {
 			see(row)
 		}

@@ -104,7 +104,7 @@ func detectSeparator(head []byte, try []rune) (best []rune, width int) {
 	bestCount := 0
 	for _, comma := range try {
 		lines, seen := map[int]int{}, 0
-		for fields := range records(head, comma) {
+		for fields := range recordsIn(head, comma) {
 			n := len(fields)
 			if lines[n]++; n > 1 && (lines[n] > bestCount || lines[n] == bestCount && n > width) {
 				best, width, bestCount = []rune{comma}, n, lines[n]

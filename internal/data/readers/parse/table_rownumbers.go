@@ -43,7 +43,7 @@ func (t *Table) findIndexes(s *schemas.Schema) {
 func hasRowNames(text []byte, comma rune) bool {
 	const looked = 5 * maxAbove
 	width, rows, counted, filled := 0, -1, true, false
-	for fields := range records(text, comma) {
+	for fields := range recordsIn(text, comma) {
 		if rows++; rows == 0 {
 			width = len(fields)
 			continue

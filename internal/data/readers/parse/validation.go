@@ -170,7 +170,7 @@ func (t *Table) firstRows() (rows [][]string, whole bool) {
 		return rows, t.typed.whole
 	}
 	header := true
-	for row := range records(t.head, t.Separator) {
+	for row := range recordsIn(t.head, t.Separator) {
 		if !header && !isBlank(row) {
 			rows = append(rows, slices.Clone(row))
 		}

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 )
 
@@ -22,7 +23,10 @@ type Meta struct {
 	// Matured is the Unix time at which the row's label first became final. It is 0 if the row was
 	// stored without a label delay, or has always been waiting.
 	Matured int64
+	// Aliases lists the further ids under which an erasure finds the row.
+	Aliases records.Aliases
 
+	origin Origin // see OriginOf
 	// feedbackKey is set if this row reports the true outcome of a prediction, and identifies that
 	// prediction. It is zero for all other rows.
 	feedbackKey FeedbackKey

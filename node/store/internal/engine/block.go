@@ -30,6 +30,10 @@ type Block struct {
 	// hintSum is a checksum of the prediction identifiers (FeedbackKey) in the block's rows, or 0
 	// if there are none. It is used to detect an outdated feedback index; see DB.hintDrift.
 	hintSum uint64
+	// origins is the run-length encoding of each row's Origin, and is nil if all rows have the zero
+	// Origin. It is kept here, so that a file that repeats rows does not rewrite them.
+	origins []byte
+	times   TimeRange
 }
 
 // Len returns the number of rows, including hidden rows.
@@ -40,6 +44,7 @@ func (b *Block) Len() int { return int(b.size) }
 func (b *Block) summarize(meta []Meta) {
 	b.size, b.counts, b.hidden, b.hintSum = int32(len(meta)), [3]int32{}, 0, 0
 	b.marks, b.waiting = marksOf(meta), 0
+	b.origins = originsOf(meta)
 	for i := range meta {
 		m := &meta[i]
 		code := m.Part.code()
@@ -121,9 +126,9 @@ func (b *Block) encode() []byte {
 	}
 	w.Bytes(b.marks)
 	w.Uint(b.hintSum)
-	if b.waiting > 0 {
-		w.Uint(uint64(b.waiting))
-	}
+	w.Uint(uint64(b.waiting))
+	w.Bytes(b.origins)
+	b.times.encode(&w)
 	return w.Buf
 }
 
@@ -137,6 +142,10 @@ func decodeBlock(place uint64, plain []byte) (*Block, error) {
 	b.hintSum = r.Uint()
 	if r.More() {
 		b.waiting = int32(r.Uint())
+	}
+	if r.More() {
+		b.origins = append(b.origins, r.Bytes()...)
+		b.times = decodeTimeRange(r)
 	}
 	return b, r.Close()
 }

@@ -1,10 +1,14 @@
 package engine
 
+import "errors"
+
 // BlockData is the portable representation of a block that is used in backups.
 type BlockData struct {
 	Place uint64
 	Marks []byte // rows hidden by expiry, erasure and so on; see marksOf for the encoding
-	Plain []byte // the encoded rows, in the row layout of the table's current schema
+	// Origins says which imports contained each row; see originsOf for the encoding.
+	Origins []byte
+	Plain   []byte // the encoded rows, in the row layout of the table's current schema
 }
 
 // ExportBlock reads a block and returns its portable representation. The result shares memory with
@@ -16,7 +20,7 @@ func (sn *Snapshot) ExportBlock(b *Block, buffer *Rows) (BlockData, error) {
 	if b.ShapeID != sn.state.Shape.ID {
 		buffer.encode(sn.state.Shape)
 	}
-	return BlockData{b.Place, b.marks, buffer.plain}, nil
+	return BlockData{b.Place, b.marks, b.origins, buffer.plain}, nil
 }
 
 // Decode decodes the block's rows, whose row layout is given by sh. Its errors never contain row
@@ -26,7 +30,7 @@ func (d BlockData) Decode(sh *Shape, into *Rows) error {
 		return err
 	}
 	into.place = d.Place
-	return applyMarks(d.Marks, into.Meta)
+	return errors.Join(applyMarks(d.Marks, into.Meta), applyOrigins(d.Origins, into.Meta))
 }
 
 // RestoreBlock adds a block from a backup to an import. The rows must come from BlockData.Decode.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/encoding/canon"
 )
@@ -85,6 +86,7 @@ const (
 	// hasMaturity announces a column with Meta.Matured, whose bits are inverted for a waiting row.
 	// Versions of choir that do not know it reject the table's schema, which has a label delay.
 	hasMaturity
+	hasAliases // Meta.Aliases of every row
 )
 
 func (b *Batch) appendOptionalMeta(out []byte) []byte {
@@ -96,22 +98,29 @@ func (b *Batch) appendOptionalMeta(out []byte) []byte {
 			out = append(out, b.Meta[i].feedbackKey[:]...)
 		}
 	}
-	if !slices.ContainsFunc(b.Meta, func(m Meta) bool { return m.Waiting || m.Matured != 0 }) {
-		return out
+	if slices.ContainsFunc(b.Meta, func(m Meta) bool { return m.Waiting || m.Matured != 0 }) {
+		out[flags] |= hasMaturity
+		for i, m := range b.Meta {
+			b.column[i] = float64(m.Matured)
+			if m.Waiting {
+				b.column[i] = float64(^m.Matured)
+			}
+		}
+		out = appendColumn(out, b.column)
 	}
-	out[flags] |= hasMaturity
-	for i, m := range b.Meta {
-		b.column[i] = float64(m.Matured)
-		if m.Waiting {
-			b.column[i] = float64(^m.Matured)
+	if slices.ContainsFunc(b.Meta, func(m Meta) bool { return m.Aliases != "" }) {
+		out[flags] |= hasAliases
+		for i := range b.Meta {
+			aliases := b.Meta[i].Aliases
+			out = append(binary.AppendUvarint(out, uint64(len(aliases))), aliases...)
 		}
 	}
-	return appendColumn(out, b.column)
+	return out
 }
 
 func (b *Batch) decodeOptionalMeta(r *canon.Reader) {
 	flags := r.Uint()
-	if flags > hasFeedbackKeys|hasMaturity {
+	if flags > hasFeedbackKeys|hasMaturity|hasAliases {
 		r.Fail("unknown row metadata")
 	}
 	if flags&hasFeedbackKeys != 0 {
@@ -124,6 +133,11 @@ func (b *Batch) decodeOptionalMeta(r *canon.Reader) {
 		for i := range b.Meta {
 			x := int64(b.column[i])
 			b.Meta[i].Waiting, b.Meta[i].Matured = x < 0, max(x, ^x)
+		}
+	}
+	if flags&hasAliases != 0 {
+		for i := range b.Meta {
+			b.Meta[i].Aliases = records.Aliases(r.Fixed(int(min(r.Uint(), math.MaxInt32))))
 		}
 	}
 }

@@ -69,8 +69,9 @@ func (tx *Tx) Commit() error {
 // destroys data, wrappingKey first creates a new encryption key and records its name in the new
 // state (`next`).
 func (tx *Tx) wrappingKey(next *State) (*seal.Box, error) {
-	if KeepsTexts(next.Schema) && !tx.db.keys.texts {
-		if err := tx.db.exclusively(tx.db.keys.markTexts); err != nil {
+	if tx.db.keys.outdated && len(tx.written) > 0 {
+		// A full disk must not keep rows from being hidden or destroyed.
+		if err := tx.db.exclusively(tx.db.keys.upgrade); err != nil && !tx.usesReserve {
 			return nil, err
 		}
 	}
@@ -160,7 +161,7 @@ func (tx *Tx) recount() error {
 		order = base.Imports[n-1].Order
 	}
 	for _, r := range tx.added {
-		order++
+		order = max(order+1, r.Order) // a restored import keeps its number, which origins refer to
 		r.Order = order
 	}
 	return nil

@@ -237,7 +237,8 @@ func (tx *Tx) applyBlock(d blockDelta) error {
 		}
 		after.Meta[i].Hidden = 0
 	}
-	if err := applyMarks(d.marks, after.Meta); err != nil {
+	err = errors.Join(applyMarks(d.marks, after.Meta), applyOrigins(d.origins, after.Meta))
+	if err != nil {
 		return err
 	}
 	return tx.write(d.ImportID, &after)

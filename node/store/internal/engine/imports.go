@@ -36,6 +36,11 @@ type Import struct {
 	// Waiting is the number of rows whose outcome is not known yet under the schema's label delay.
 	// They count in Rows, but not in the splits.
 	Waiting int `json:"waiting,omitempty"`
+	// Source names the till or system that the file came from. It is empty for the default source.
+	Source string `json:"source,omitempty"`
+	// Shared is set only by List and Delete. It is the number of the import's rows that another import
+	// also contained, and that deleting this import therefore leaves in the table.
+	Shared int `json:"shared,omitempty"`
 }
 
 // ImportRecord is the stored description of an import. The table's index has one record for each

@@ -37,9 +37,8 @@ type keyFile struct {
 	// keys holds the encryption keys, indexed by the string form of keyName. In the previous file
 	// format (layout 2), each import had its own key, indexed by import id.
 	keys map[string][]byte
-	// `texts` is true if the table stores its text columns unhashed. The key file's version number
-	// is then keysOfTexts.
-	texts       bool
+	// outdated is true if the file's version is older than keysOfOrigins.
+	outdated    bool
 	beforeWrite func() error
 }
 
@@ -58,6 +57,7 @@ const (
 	keysOfLayout2 = 1
 	keysOfLayout3 = 3
 	keysOfTexts   = 4 // like keysOfLayout3, for a table that stores unhashed text
+	keysOfOrigins = 5 // blocks record the origins and times of their rows
 )
 
 // openKeyFile reads the key file. If the file is missing or damaged, the error matches
@@ -107,8 +107,8 @@ func (k *keyFile) check() error {
 func (k *keyFile) decode(plain []byte) error {
 	r := canon.NewReader(plain)
 	v := r.Uint()
-	k.texts = v == keysOfTexts
-	if r.Err() == nil && v != keysOfLayout2 && v != keysOfLayout3 && !k.texts {
+	k.outdated = v == keysOfLayout2 || v == keysOfLayout3 || v == keysOfTexts
+	if r.Err() == nil && v != keysOfOrigins && !k.outdated {
 		return fmt.Errorf("%s: unknown version %d: %s", k.path, v, newerVersionHint)
 	}
 	for range r.Len(1) {
@@ -184,15 +184,9 @@ func (k *keyFile) finish(current keyName) error {
 		current.next().String(): k.box.NewKey()})
 }
 
-// markTexts records in the key file that the table stores unhashed text. It does so by setting the
-// file's version to keysOfTexts. Older versions of choir, which cannot read such text, then reject
-// the store.
-func (k *keyFile) markTexts() error {
-	k.texts = true
-	err := k.write(k.keys)
-	k.texts = err == nil
-	return err
-}
+// upgrade writes the key file in the current version. Older versions of choir, which would take the
+// new blocks for damage, then refuse to open the store.
+func (k *keyFile) upgrade() error { return k.write(k.keys) }
 
 // newPath returns the temporary path at which a new key file is written. If a crash leaves a file
 // there, Open overwrites and deletes it, so that no copy of a destroyed key can survive.
@@ -206,11 +200,7 @@ var errKeysUnchanged = errors.New("the key file was not written")
 // contents of the old file.
 func (k *keyFile) write(keys map[string][]byte) error {
 	var w canon.Writer
-	if k.texts {
-		w.Uint(keysOfTexts)
-	} else {
-		w.Uint(keysOfLayout3)
-	}
+	w.Uint(keysOfOrigins)
 	w.Uint(uint64(len(keys)))
 	for _, id := range slices.Sorted(maps.Keys(keys)) {
 		w.String(id)
@@ -231,6 +221,7 @@ func (k *keyFile) write(keys map[string][]byte) error {
 		return DiskError(err)
 	}
 	k.keys = keys
+	k.outdated = false
 	if before == nil {
 		return nil
 	}

@@ -26,6 +26,7 @@ type Shape struct {
 	texts map[int]int
 	// keptIDs marks the start index of each entity column that stores its ids.
 	keptIDs map[int]bool
+	timeAt  int // index of the time within a row, or -1
 }
 
 // shapePrefix is the prefix of the names under which a table stores its row layouts. The table
@@ -36,10 +37,14 @@ func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id
 
 // ShapeOf returns the row layout of schema.
 func ShapeOf(schema *schemas.Schema) *Shape {
-	sh := &Shape{Columns: map[string][2]int{}, texts: map[int]int{}, keptIDs: map[int]bool{}}
+	sh := &Shape{Columns: map[string][2]int{}, texts: map[int]int{}, keptIDs: map[int]bool{},
+		timeAt: -1}
 	var w canon.Writer
 	for i := range schema.Columns {
 		c, start := &schema.Columns[i], len(sh.Blank)
+		if c.Kind == schemas.Time {
+			sh.timeAt = start
+		}
 		switch c.Kind {
 		case schemas.Text, schemas.Sequence:
 			from, to := schema.Place(c.Name)

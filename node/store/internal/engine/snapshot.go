@@ -219,7 +219,7 @@ func (sn *Snapshot) decode(sh *Shape, b *Block, into *Batch) (err error) {
 	if into.Len() != b.Len() {
 		return fmt.Errorf("the block has %d rows; expected %d", into.Len(), b.Len())
 	}
-	return applyMarks(b.marks, into.Meta)
+	return cmp.Or(applyMarks(b.marks, into.Meta), applyOrigins(b.origins, into.Meta))
 }
 
 // DamagedBlocks reads all blocks, and returns those that are damaged.

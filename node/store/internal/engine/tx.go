@@ -274,8 +274,8 @@ func (tx *Tx) Rewrite(rows *Rows) error {
 	return tx.write(old.ImportID, &rows.Batch)
 }
 
-// Hide saves which rows of a block are hidden (Meta.Hidden), without rewriting the block's data. It
-// saves no other edits to the rows. Committing a change to the hidden rows invalidates open
+// Hide saves which rows of a block are hidden, and their origins, without rewriting the block's data.
+// It saves no other edits to the rows. Committing a change to the hidden rows invalidates open
 // snapshots, unless the block has no hidden rows left.
 func (tx *Tx) Hide(rows *Rows) error {
 	old, err := tx.sourceOf(rows)
@@ -287,6 +287,7 @@ func (tx *Tx) Hide(rows *Rows) error {
 	}
 	b := *old
 	b.summarize(rows.Meta)
+	b.times = timeRangeOf(&rows.Batch, tx.shape)
 	tx.written[b.Place] = &b
 	return nil
 }
@@ -310,6 +311,7 @@ func (tx *Tx) write(owner string, rows *Batch) error {
 	}
 	b := &Block{Place: rows.place, ImportID: owner, body: body, ShapeID: tx.shape.ID}
 	b.summarize(rows.Meta)
+	b.times = timeRangeOf(rows, tx.shape)
 	tx.setBlock(b.Place, b)
 	rows.blob = body.id
 	return nil

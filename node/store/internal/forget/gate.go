@@ -3,6 +3,7 @@ package forget
 import (
 	"iter"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 )
 
@@ -87,14 +88,14 @@ type Gate struct {
 
 // NewGate returns a Gate that rejects rows dated before the cutoff, and rows that are blocked by
 // one of the tombstones ts.
-func NewGate(s *schemas.Schema, ts Tombstones, now, cutoff int64) *Gate {
+func NewGate(s *schemas.Schema, source records.Source, ts Tombstones, now, cutoff int64) *Gate {
 	return &Gate{matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
 }
 
 // Admit reports whether a row may be stored. It may also modify the row's history columns, which
 // list ids from earlier rows. It clears such a column if the column may contain an id from a
 // rejected or erased row.
-func (g *Gate) Admit(row schemas.Row, timing Timing) bool {
+func (g *Gate) Admit(row schemas.Row, aliases records.Aliases, timing Timing) bool {
 	if g.matcher.Idle() && g.cutoff == Never {
 		return true
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/growth"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
@@ -356,9 +357,9 @@ func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
 // remaining rows.
 func (b *batchWriter) admit(tx *table.Tx) (err error) {
 	tx.UseSchema(b.growth.Schema())
-	gate, kept := tx.NewGate(), 0
+	gate, kept := tx.NewGate(records.Loose), 0
 	for i, row := range b.rows {
-		if gate.Admit(row, b.timings[i]) {
+		if gate.Admit(row, "", b.timings[i]) {
 			b.rows[kept], b.lines[kept], b.absent[kept] = row, b.lines[i], b.absent[i]
 			kept++
 			b.numbers = append(b.numbers, i+1)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/growth"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
@@ -32,6 +33,8 @@ type Outcome struct {
 	// been erased: the timestamp may be a local time, so the row may predate the erasure even if it
 	// looks newer.
 	Zoneless bool
+	// Aliases lists the further ids under which an erasure finds the row's owner.
+	Aliases records.Aliases
 }
 
 // Taken describes the changes made by GrowByOutcomes.
@@ -146,7 +149,7 @@ func admitOutcomes(
 	if grows {
 		tx.UseSchema(g.Schema())
 	}
-	gate, seen := tx.NewGate(), map[string]bool{}
+	gate, seen := tx.NewGate(records.Loose), map[string]bool{}
 	outcomes = slices.Clone(outcomes)
 	var rows []schemas.Row
 	for i := range outcomes {
@@ -424,7 +427,7 @@ func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 		o.Rows[i] = slices.Clone(o.Rows[i])
 		// Admit gives the same result for all rows of an outcome, because they differ only in their
 		// labels.
-		admitted = gate.Admit(o.Rows[i], o.timing())
+		admitted = gate.Admit(o.Rows[i], o.Aliases, o.timing())
 	}
 	return admitted
 }

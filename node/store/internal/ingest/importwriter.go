@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/growth"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
 	"choir.example/internal/data/validate"
@@ -62,7 +63,7 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	}
 	from, growth := tx.Schema(), growth.New(tx.Schema())
 	tx.UseSchema(growth.Schema())
-	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, gate: tx.NewGate(),
+	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, gate: tx.NewGate(records.Loose),
 		part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
 		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
 	f.file.to.Import.ByPeriod = src.hasDefaultSplit() && tx.SplitsByPeriod()
@@ -103,7 +104,7 @@ func (f *fileWriter) add(line int, row schemas.Row) error {
 		return err
 	}
 	blocked := f.gate.Blocked
-	admitted := f.gate.Admit(row, f.src.timing())
+	admitted := f.gate.Admit(row, "", f.src.timing())
 	f.file.count(admitted)
 	if f.gate.Blocked > blocked {
 		return f.noteBlocked(row)

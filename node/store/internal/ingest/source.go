@@ -12,6 +12,7 @@ import (
 
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/model/data"
@@ -33,6 +34,17 @@ type Source struct {
 	Positive int
 	Size     int64                  // file size in bytes, for Progress; 0 if unknown
 	Progress func(done, size int64) // called periodically with the bytes read so far; may be nil
+
+	// System names the till or other system that the rows come from. The rows of two systems never
+	// meet. Files without a name belong to a default system, and batches without one meet all.
+	System string
+	// Exports declares what this system's files hold. The table remembers it.
+	Exports records.Exports
+	// Replace declares that the file is a correction of whole days, and lifts the refusals.
+	Replace bool
+	// OnlyEqualOverlaps refuses a file that changes stored rows without ids. A node sets it if its
+	// policy protects single rows, because one row's fate would then depend on other rows.
+	OnlyEqualOverlaps bool
 
 	Overlap Overlap // how to handle duplicate rows in a table without a key
 

@@ -111,7 +111,7 @@ func OpenArchive(r io.Reader, unlock seal.Unlock) (*Archive, error) {
 	switch string(magic) {
 	case tablesMagic:
 		return b, b.readHead()
-	case backupMagic, oldBackupMagic:
+	case backupMagic, magicWithoutOrigins, oldBackupMagic:
 		return b, b.readSchema(string(magic))
 	}
 	return nil, noBackupError(err)

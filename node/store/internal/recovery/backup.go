@@ -24,11 +24,11 @@ import (
 // restores without interpreting them. A backup contains none of the store's encryption keys; a
 // restored store gets new keys.
 const (
-	backupMagic = "choir backup 2\n"
+	backupMagic = "choir backup 3\n"
 	frameSchema = 'S'
 	frameValue  = 'V' // a named metadata value: its name, then its data
 	frameImport = 'I'
-	frameBlock  = 'B' // a block: its sequence number, flags for hidden rows, and the encoded rows
+	frameBlock  = 'B' // a block: its sequence number, hidden rows, origins and encoded rows
 	frameEnd    = 'E'
 	maxFrame    = 64 << 20
 )
@@ -194,6 +194,7 @@ func blockHead(block engine.BlockData) []byte {
 	var head canon.Writer
 	head.Uint(block.Place)
 	head.Bytes(block.Marks)
+	head.Bytes(block.Origins)
 	return head.Buf
 }
 

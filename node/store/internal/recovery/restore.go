@@ -22,9 +22,11 @@ import (
 // of one per block, and no named metadata values. Each feedback row is followed by a frame with the
 // digest of its prediction id.
 const (
-	oldBackupMagic   = "choir backup 1\n"
-	frameRow         = 'R'
-	frameFeedbackKey = 'A'
+	oldBackupMagic = "choir backup 1\n"
+	// magicWithoutOrigins starts a backup whose blocks lack the origins of their rows.
+	magicWithoutOrigins = "choir backup 2\n"
+	frameRow            = 'R'
+	frameFeedbackKey    = 'A'
 )
 
 // Errors returned for a backup that cannot be read.
@@ -166,17 +168,20 @@ func backupError(err error) error {
 	return err
 }
 
-// read reads the plaintext of a version 1 or version 2 backup, up to io.EOF. On success, the
+func isTableMagic(magic string) bool {
+	return magic == backupMagic || magic == magicWithoutOrigins || magic == oldBackupMagic
+}
+
+// read reads the plaintext of a table's backup of any version, up to io.EOF. On success, the
 // transaction holds the edit lock and is ready to commit.
 func (r *Restore) read(plain io.Reader) error {
 	in := bufio.NewReaderSize(plain, 1<<16)
 	magic := make([]byte, len(backupMagic))
 	_, err := io.ReadFull(in, magic)
-	old := string(magic) == oldBackupMagic
-	if err != nil || !old && string(magic) != backupMagic {
+	if err != nil || !isTableMagic(string(magic)) {
 		return noBackupError(err)
 	}
-	if err := r.readTable(in, old); err != nil {
+	if err := r.readTable(in, string(magic)); err != nil {
 		return err
 	}
 	if _, err := in.ReadByte(); !errors.Is(err, io.EOF) {
@@ -202,7 +207,8 @@ func (r *Restore) Lock() error {
 // transaction.
 type streamReader struct {
 	*Restore
-	old bool // true for a version 1 backup
+	old        bool // true for a version 1 backup
+	hasOrigins bool // true from version 3
 	// lenient is a copy of the backup's schema in which every column is optional. Restored rows are
 	// validated against this copy, because a row may have been stored before a required column was
 	// added.
@@ -220,10 +226,10 @@ type streamReader struct {
 	row schemas.Row
 }
 
-// readTable reads the frames of one table's backup, and stops right after the last frame. Set `old`
-// to true for a version 1 backup.
-func (r *Restore) readTable(in *bufio.Reader, old bool) error {
-	re := &streamReader{Restore: r, old: old}
+// readTable reads the frames of one table's backup, and stops right after the last frame. `magic`
+// gives the backup's version.
+func (r *Restore) readTable(in *bufio.Reader, magic string) error {
+	re := &streamReader{Restore: r, old: magic == oldBackupMagic, hasOrigins: magic == backupMagic}
 	var body []byte
 	for {
 		kind, err := readFrame(in, &body)
@@ -333,9 +339,10 @@ func (re *streamReader) takeImport(body []byte) error {
 func (re *streamReader) takeBlock(body []byte) error {
 	tx, rows, r := re.tx, &re.batch, canon.NewReader(body)
 	block := engine.BlockData{Place: r.Uint(), Marks: r.Bytes()}
-	if r.Err() == nil {
-		block.Plain = body[len(blockHead(block)):]
+	if re.hasOrigins {
+		block.Origins = r.Bytes()
 	}
+	block.Plain = r.Fixed(r.Left())
 	if r.Err() != nil || block.Place <= re.last || block.Place > math.MaxInt64 ||
 		tx.Changed(block.Place) || block.Decode(tx.Shape(), rows) != nil {
 		return fmt.Errorf("the rows after row %d of import %s are malformed", re.got,

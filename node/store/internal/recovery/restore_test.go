@@ -233,10 +233,10 @@ func FuzzBackupStream(f *testing.F) {
 		frameEnd, []byte{1}))
 	s := openFixture(f, f.TempDir())
 	f.Fuzz(func(t *testing.T, stream []byte) {
-		for _, old := range []bool{false, true} {
+		for _, magic := range []string{backupMagic, magicWithoutOrigins, oldBackupMagic} {
 			r, err := BeginRestore(s.Table)
 			must(t, err)
-			if r.readTable(bufio.NewReader(bytes.NewReader(stream)), old) == nil {
+			if r.readTable(bufio.NewReader(bytes.NewReader(stream)), magic) == nil {
 				must(t, editBlocks(r.tx, func(*engine.Rows) {}, r.tx.Rewrite))
 				for _, b := range r.tx.Blocks() {
 					if r.tx.EditImport(b.ImportID) == nil || !b.AllAssigned() {

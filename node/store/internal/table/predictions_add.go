@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/predictionlog"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
@@ -33,7 +34,7 @@ func (t *Table) LogPredictions(
 	if !schemas.LogsPredictions(tx.Schema()) {
 		return predictionlog.Counts{}, nil
 	}
-	w := &logWriter{tx: tx, logged: tx.loggedKeys(batches[0].Model), gate: tx.NewGate(),
+	w := &logWriter{tx: tx, logged: tx.loggedKeys(batches[0].Model), gate: tx.NewGate(records.Loose),
 		erased: ErasedBy(tx.Schema(), *tx.tombstones)}
 	for i := 0; err == nil && i < len(batches); i++ {
 		err = w.add(batches[i], asOf[i])
@@ -101,7 +102,7 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 		case len(owners) > 0 && owners.Lacks(r.row) && !r.stored && !schemas.HasTotals(b.Schema):
 			w.counts.NoOwner++
 			continue
-		case w.erased(r.row, &engine.Meta{Arrived: r.At}) || !w.gate.Admit(r.row, forget.Zoneless):
+		case w.erased(r.row, &engine.Meta{Arrived: r.At}) || !w.gate.Admit(r.row, "", forget.Zoneless):
 			continue
 		case outdated: // rows have been removed since the request
 			r.History = nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
@@ -20,12 +21,12 @@ const TombstonesValue = "tombstones"
 // NewGate returns a filter for the transaction's new rows. The filter drops rows that are expired
 // or blocked by a tombstone. A row's age is measured against the latest time that the node trusts,
 // not against the current clock.
-func (tx *Tx) NewGate() *forget.Gate {
+func (tx *Tx) NewGate(source records.Source) *forget.Gate {
 	tx.gated = true
 	m := tx.table.policy.Moment(0, schemas.IsEventLog(tx.Schema()))
 	keep, _ := m.Periods(tx.Schema()) // the period for guests starts only now
 	_, cutoff := m.Cutoffs(keep)
-	return forget.NewGate(tx.Schema(), *tx.tombstones, tx.table.Now().Unix(), cutoff)
+	return forget.NewGate(tx.Schema(), source, *tx.tombstones, tx.table.Now().Unix(), cutoff)
 }
 
 // ErasedBy returns a predicate that selects the stored rows covered by the given tombstones.

@@ -1,0 +1,138 @@
+package table
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"choir.example/internal/data/records"
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/keyindex"
+)
+
+// View is a state of a table in which rows can be looked up: a snapshot, or a transaction.
+type View struct {
+	State *engine.State
+	Value func(room []byte, name string) ([]byte, error)
+	Read  func(b *engine.Block, into *engine.Rows) error
+}
+
+// ViewOf returns the view of a snapshot.
+func ViewOf(sn *engine.Snapshot) View { return View{sn.State(), sn.ValueInto, sn.ReadBlock} }
+
+// View returns the view of the transaction's base, with the transaction's edits to its rows.
+func (tx *Tx) View() View {
+	return View{tx.Base(), tx.ValueInto,
+		func(b *engine.Block, into *engine.Rows) error { return tx.Read(b.Place, into) }}
+}
+
+// viewValues lets a key index be read from a view.
+type viewValues struct {
+	keyindex.Values // nil, because lookups write nothing
+	view            View
+}
+
+func (v viewValues) Get(room []byte, name string) ([]byte, error) { return v.view.Value(room, name) }
+
+// EachLine calls `do` for every stored line, in any source, of the records of a few rows that have a
+// key or an order number. The line is row i of `block`, which is valid during the call. `layout` must
+// be that of the given rows. Only the blocks that may hold the records are read.
+func (v View) EachLine(
+	layout *records.Layout, rows []schemas.Row,
+	do func(record records.Record, block *engine.Rows, i int) error,
+) error {
+	wanted := map[records.Record]bool{}
+	for _, row := range rows {
+		if record := layout.Of(row); record.Kind.HasID() {
+			wanted[record] = true
+		}
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	places, err := v.placesOfKeys(wanted)
+	if err != nil {
+		return err
+	}
+	mayHaveOrders := periodOfOrders(layout, rows)
+	stored := records.NewLayout(v.State.Schema)
+	var block engine.Rows
+	for _, b := range v.State.Blocks {
+		if !places[b.Place] && !mayHaveOrders(b.Times()) {
+			continue
+		}
+		if err := v.Read(b, &block); err != nil {
+			return err
+		}
+		for i := range block.Len() {
+			record := stored.Of(block.Row(i))
+			if !wanted[record] || block.Meta[i].Hidden&HiddenErased != 0 {
+				continue
+			}
+			if err := do(record, &block, i); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// placesOfKeys returns the blocks that the key index gives for the records that have a key.
+func (v View) placesOfKeys(wanted map[records.Record]bool) (map[uint64]bool, error) {
+	places := map[uint64]bool{}
+	if !v.State.Schema.Keyed() {
+		return places, nil
+	}
+	index, err := keyindex.Open(viewValues{view: v}, keyIndexName)
+	if err != nil {
+		return nil, withRepairHint(err)
+	}
+	sources, err := ReadSources(func(name string) ([]byte, error) { return v.Value(nil, name) })
+	if err != nil {
+		return nil, err
+	}
+	meeting := sources.Meeting(records.Loose)
+	// In order, each page of the index is read once.
+	for _, record := range sortedRecords(wanted) {
+		for i := 0; record.Kind == records.Key && i < len(meeting); i++ {
+			e, found, err := index.Find(IndexKey(KeyOf(record), meeting[i]))
+			if err != nil {
+				return nil, withRepairHint(err)
+			}
+			places[e.Place] = places[e.Place] || found
+		}
+	}
+	return places, nil
+}
+
+// KeyOf returns the key of a record of the kind records.Key.
+func KeyOf(r records.Record) keyindex.Key { return keyindex.Key{High: r.High, Low: r.Low} }
+
+func sortedRecords(set map[records.Record]bool) []records.Record {
+	return slices.SortedFunc(maps.Keys(set),
+		func(a, b records.Record) int { return cmp.Compare(a.High, b.High) })
+}
+
+// periodOfOrders returns a test for the blocks that may hold the orders of the given rows.
+func periodOfOrders(layout *records.Layout, rows []schemas.Row) func(engine.TimeRange) bool {
+	const day = 25 * 60 * 60
+	first := math.Inf(1)
+	last := math.Inf(-1)
+	undated := false
+	for _, row := range rows {
+		at, dated := layout.Time(row)
+		switch {
+		case layout.Of(row).Kind != records.Order:
+		case dated:
+			first = min(first, at-day)
+			last = max(last, at+day)
+		default:
+			undated = true
+		}
+	}
+	return func(t engine.TimeRange) bool {
+		return first <= last && t.MayOverlap(first, last) || undated && t.MayBeUndated()
+	}
+}
