@@ -3,6 +3,7 @@ package readers_test
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -61,7 +62,7 @@ func TestATimeHasOneMeaning(t *testing.T) {
 			c.warns == "" && strings.Contains(warned, "hours") {
 			t.Errorf("%+v: read %s, zone %q, warnings %q, error %v", c, read, got.Zone, warned, err)
 		}
-		if c.how != (readers.CSV{}) {
+		if !reflect.ValueOf(c.how).IsZero() {
 			continue
 		}
 		rows, err := s.RowsFromInputs(1, func(yield func(string, []any) bool) { yield("at", []any{c.at}) })

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 )
 
@@ -34,9 +33,7 @@ func (p Parser) ReadTableColumn(
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) && p.SkipBad > 0 {
-			// Skip the invalid row without counting it. It is counted in the separate pass that
-			// reads all columns.
+		if p.passesOver(err) {
 			continue
 		}
 		if err != nil {
@@ -46,6 +43,12 @@ func (p Parser) ReadTableColumn(
 			return fmt.Errorf("%s:%d: %w", name, line, err)
 		}
 	}
+}
+
+// passesOver reports whether the reader of a single column skips a line with this error. Such lines
+// are counted in the separate pass that reads all columns.
+func (p Parser) passesOver(err error) bool {
+	return errors.Is(err, errHeadless) || err != nil && !isFatal(err) && p.SkipBad > 0
 }
 
 // fieldOf returns the position of a column in the header.
@@ -89,7 +92,7 @@ func (p Parser) ReadJSONColumn(
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if err != nil && !isFatal(err) && p.SkipBad > 0 {
+		if p.passesOver(err) {
 			continue
 		}
 		if err != nil {

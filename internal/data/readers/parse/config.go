@@ -1,7 +1,6 @@
 package parse
 
 import (
-	"choir.example/internal/data/records"
 	"io/fs"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/readers/grid"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 )

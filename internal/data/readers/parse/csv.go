@@ -40,6 +40,8 @@ type tableReader struct {
 	missing []int // indexes of the schema's optional columns that the file lacks
 	part    partRead
 
+	texts []string // the fields of the current line; nil if it cannot be split
+
 	filterField int // index of the field that Config.Filter tests
 
 	groupField      int   // index of the field with the row's group; set only if columns inherit
@@ -52,6 +54,7 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 		return nil, err
 	}
 	f := &tableReader{rowReader: newRowReader(name, s, p)}
+	f.source = f
 	f.table, f.locator = t, t.Locator()
 	// A semicolon between fields suggests a locale with a decimal comma. In such locales, a point
 	// in a number may be a thousands separator.

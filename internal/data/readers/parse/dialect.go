@@ -87,7 +87,7 @@ func (f *tableReader) sniff() {
 func (f *rowReader) checkConflict() error {
 	fields := &f.fields
 	if err := cmp.Or(fields.times.conflict, fields.decimals.conflict,
-		fields.labels.conflict); err != nil {
+		fields.labels.conflict, f.omissions.conflict()); err != nil {
 		return fmt.Errorf("%s: the first rows were read in the same format as the table's earlier "+
 			"files, but %w",
 			f.name, err)

@@ -27,7 +27,7 @@ func (f *rowReader) eventMayOmit(c *schemas.Column) bool {
 }
 
 // checkEvent is finishRow for an event log. A row of a file that is no event passes, so that
-// commitRow counts it.
+// countRow counts it.
 func (f *rowReader) checkEvent(row schemas.Row) error {
 	s, batch := f.schema, f.fields.config.Batch
 	switch visitor, action := f.events.HasVisitor(row), f.events.HasAction(row); {

@@ -44,18 +44,34 @@ func (f *tableReader) nextSelected() (line int, texts []string, err error) {
 	filter := f.fields.config.Filter
 	for {
 		line, texts, err = f.nextLine()
-		if texts == nil || filter == nil ||
-			slices.Contains(filter.Values, fieldText(texts[f.filterField])) {
+		f.texts = texts
+		switch {
+		case texts == nil, isFatal(err):
+			return line, nil, err
+		case filter != nil && filter.skips(fieldText(texts[f.filterField]), err):
+			err = f.skipFiltered(texts)
+		case errors.Is(err, errHeadless):
+			err = f.omitBad()
+		default:
 			return line, texts, err
 		}
-		if isFatal(err) {
+		if err != nil {
 			return line, nil, err
-		}
-		if at := slices.Index(f.columns, f.label); at >= 0 {
-			f.noteSkippedLabel(texts[at])
 		}
 		f.table.discardRow()
 	}
+}
+
+func (f *tableReader) skipFiltered(texts []string) error {
+	if at := slices.Index(f.columns, f.label); at >= 0 {
+		f.noteSkippedLabel(texts[at])
+	}
+	if o := f.omitted(); o != nil && o.time >= 0 {
+		if at := slices.Index(f.columns, o.time); at >= 0 {
+			return f.omitFiltered(texts[at])
+		}
+	}
+	return nil
 }
 
 // nextSelected returns the next line that the filter selects.
@@ -63,23 +79,47 @@ func (f *LineReader) nextSelected() ([]byte, error) {
 	filter := f.fields.config.Filter
 	for {
 		text, err := f.nextLine()
-		if text == nil || filter == nil {
-			return text, err
-		}
+		f.text = text
 		var object map[string]any
-		if json.Unmarshal(text, &object) != nil || slices.Contains(filter.Values,
-			memberText(object, schemas.NamesOf(f.schema, filter.Column))) {
+		switch {
+		case text == nil, isFatal(err):
+			return nil, err
+		case filter != nil && json.Unmarshal(text, &object) == nil &&
+			filter.skips(memberText(object, schemas.NamesOf(f.schema, filter.Column)), err):
+			err = f.skipFiltered(object)
+		case errors.Is(err, errHeadless):
+			err = f.omitBad()
+		default:
 			return text, err
 		}
-		if isFatal(err) {
+		if err != nil {
 			return nil, err
 		}
-		f.noteSkippedLabel(memberText(object, schemas.NamesOf(f.schema, f.schema.Label)))
 	}
 }
 
+func (f *LineReader) skipFiltered(object map[string]any) error {
+	f.noteSkippedLabel(memberText(object, schemas.NamesOf(f.schema, f.schema.Label)))
+	if o := f.omitted(); o != nil && o.time >= 0 {
+		for name, value := range object {
+			if f.column(name) == o.time {
+				return f.omitFiltered(CellText(value))
+			}
+		}
+	}
+	return nil
+}
+
+// skips reports whether the filter leaves out a line with the given value. err is the line's error
+// from inheritance: a line that could not inherit the value may belong to any node.
+func (f *Filter) skips(value string, err error) bool {
+	return !slices.Contains(f.Values, value) && (value != "" || !errors.Is(err, errHeadless))
+}
+
 // isFatal reports whether err rejects the whole file, rather than one row.
-func isFatal(err error) bool { return err != nil && !errors.As(err, new(*validate.BadRow)) }
+func isFatal(err error) bool {
+	return err != nil && !errors.Is(err, errHeadless) && !errors.As(err, new(*validate.BadRow))
+}
 
 // noteSkippedLabel records whether a row that the filter skipped has the positive label
 // (Config.Positive). A file is rejected if none of its rows has that label. Skipped rows must count

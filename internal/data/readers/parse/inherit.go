@@ -249,15 +249,6 @@ func (f *tableReader) findInherited() error {
 // nextLine is like Table.Next, but fills the inherited cells. It returns the fields together with
 // the error if only inheritance failed.
 func (f *tableReader) nextLine() (line int, texts []string, err error) {
-	for {
-		if line, texts, err = f.fillLine(); !errors.Is(err, errHeadless) {
-			return line, texts, err
-		}
-		f.table.discardRow()
-	}
-}
-
-func (f *tableReader) fillLine() (line int, texts []string, err error) {
 	line, texts, err = f.table.Next()
 	if f.identifiers != nil && err == nil {
 		f.identifiers.readFields(texts)
@@ -284,14 +275,6 @@ func (f *tableReader) fillLine() (line int, texts []string, err error) {
 // nextLine is like NextRecord, but fills the inherited members of a JSON object. It returns the
 // object together with the error if only inheritance failed.
 func (f *LineReader) nextLine() ([]byte, error) {
-	for {
-		if text, err := f.fillLine(); !errors.Is(err, errHeadless) {
-			return text, err
-		}
-	}
-}
-
-func (f *LineReader) fillLine() ([]byte, error) {
 	text, err := f.NextRecord()
 	if sc := f.fields.config.scoring; sc != nil && err == nil {
 		sc.Cells = append(sc.Cells[:0], string(text))

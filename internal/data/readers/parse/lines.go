@@ -19,6 +19,7 @@ type LineReader struct {
 	r        *bufio.Reader
 	Line     int
 	limit    int          // maximum line length in bytes
+	text     []byte       // the current line or object, with its inherited members
 	long     []byte       // holds a line that is longer than the buffer of r
 	array    *jsonArray   // non-nil if the file is a JSON array rather than JSON Lines
 	flat     []jsonMember // the members of the current object
@@ -37,6 +38,7 @@ func (p Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineRea
 	}
 	f := &LineReader{rowReader: newRowReader(name, s, p), r: text, limit: rowLimit(s),
 		array: openArray(text), image: s.ImageInput(), columnOf: make(map[string]int, len(s.Columns))}
+	f.source = f
 	f.checker.Line = &f.Line
 	f.identifiers = newIdentifierReader(&f.fields, nil)
 	for k := range s.Columns {

@@ -9,6 +9,7 @@
 //   - inherit.go fills empty cells from the first line of their group.
 //   - csv.go converts each record to a row, and fields.go parses each value.
 //   - rows.go delivers the valid rows and counts the invalid ones.
+//   - omitted.go reports the rows that are not delivered.
 //   - validation.go calls package validate to accept or reject the file as a whole.
 //
 // The dialect*.go files apply the format options that a node's table has saved from earlier

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/growth"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
@@ -45,6 +46,10 @@ type rowReader struct {
 
 	ends     []endCell    // cells of the current row that are parsed last
 	inherits *inheritance // nil if no column inherits
+
+	source    rawLine
+	omissions *omissions      // see omitted
+	aliases   records.Aliases // of the current row's customer
 
 	identifiers *identifierReader    // may be nil
 	events      *schemas.EventLayout // nil unless the rows are events
@@ -89,7 +94,7 @@ func (f *rowReader) readAll(
 	}
 	if g != nil {
 		take = func(line int, row schemas.Row) error {
-			if n := f.rowInfo(); n.zoneless || len(n.absent) > 0 {
+			if n := f.rowInfo(); n.zoneless || len(n.absent) > 0 || n.aliases != "" {
 				held[&row[0]] = n
 			}
 			return g.Add(line, row)
@@ -103,11 +108,18 @@ func (f *rowReader) readAll(
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if f.commitRow(row, err) {
-			err = take(line, row)
-		}
-		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) {
-			err = f.badRows.Add(bad, err, &f.skipped)
+		switch {
+		case err != nil:
+			f.rollBack()
+			if err = f.skipBad(err); err == nil {
+				err = f.omitBad()
+			}
+		case f.countRow(row):
+			f.commit()
+			err = f.skipBad(take(line, row))
+		default:
+			err = f.omitOpen(row)
+			f.rollBack()
 		}
 		if err != nil {
 			return f.skipped, err
@@ -128,14 +140,21 @@ func (f *rowReader) readAll(
 	})
 }
 
-// commitRow reports whether a row should be delivered to the caller. err is the error from parsing
-// the row, if any. Schema extensions made for the row are committed if it is delivered, and rolled
-// back otherwise.
-func (f *rowReader) commitRow(row schemas.Row, err error) bool {
-	counts, g := err == nil, f.fields.config.Growth
-	if counts && f.events != nil {
+// skipBad counts a validate.BadRow, and returns nil if the limit allows skipping it. It returns any
+// other error unchanged.
+func (f *rowReader) skipBad(err error) error {
+	if bad, ok := errors.AsType[*validate.BadRow](err); ok {
+		return f.badRows.Add(bad, err, &f.skipped)
+	}
+	return err
+}
+
+// countRow reports whether a valid row should be delivered to the caller, and counts the open ones.
+func (f *rowReader) countRow(row schemas.Row) bool {
+	counts := true
+	if f.events != nil {
 		counts = f.countEvent(row)
-	} else if counts && (f.allowsOpenRows() || f.pending.cell != "") &&
+	} else if (f.allowsOpenRows() || f.pending.cell != "") &&
 		!f.fields.config.Unlabelled && math.IsNaN(row[f.places[f.label]]) {
 		f.pending.count(&f.schema.Columns[f.label])
 		if f.keepsPending() {
@@ -147,17 +166,24 @@ func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 	}
 	if counts && f.lacksOwner {
 		f.skipped.NoOwner++
-		counts = false
-	}
-	f.lacksOwner = false
-	switch {
-	case g != nil && counts:
-		growth.Commit(g)
-		growth.SetAbsent(g, f.absent)
-	case g != nil:
-		growth.Rollback(g)
+		return false
 	}
 	return counts
+}
+
+// commit keeps the schema extensions that were made for the current row, and prepares its delivery.
+func (f *rowReader) commit() {
+	if g := f.fields.config.Growth; g != nil {
+		growth.Commit(g)
+	}
+	f.publish(f.rowInfo())
+}
+
+// rollBack undoes the schema extensions that were made for the current row.
+func (f *rowReader) rollBack() {
+	if g := f.fields.config.Growth; g != nil {
+		growth.Rollback(g)
+	}
 }
 
 // allowsOpenRows reports whether an empty label means that the outcome is not known yet. Otherwise
@@ -173,17 +199,21 @@ func (f *rowReader) keepsPending() bool {
 type rowInfo struct {
 	zoneless bool  // true if the time zone of the row's time is uncertain
 	absent   []int // indexes of the schema columns that the row lacks
+	aliases  records.Aliases
 }
 
 func (f *rowReader) rowInfo() rowInfo {
 	zoneless := f.fields.config.Zoneless
-	return rowInfo{zoneless != nil && *zoneless, f.absent}
+	return rowInfo{zoneless != nil && *zoneless, f.absent, f.aliases}
 }
 
 func (f *rowReader) publish(n rowInfo) {
 	config := &f.fields.config
 	if config.Zoneless != nil {
 		*config.Zoneless = n.zoneless
+	}
+	if config.Aliases != nil {
+		*config.Aliases = n.aliases
 	}
 	if config.Growth != nil {
 		growth.SetAbsent(config.Growth, n.absent)
@@ -197,6 +227,8 @@ func (f *rowReader) newRow() schemas.Row {
 	}
 	f.checker.NextRow()
 	f.ends, f.lacksKey, f.pending.cell = f.ends[:0], "", ""
+	f.lacksOwner = false
+	f.aliases = ""
 	row := make(schemas.Row, f.places[len(f.schema.Columns)])
 	if f.fields.config.Unlabelled {
 		row[f.places[f.label]] = math.NaN()
@@ -237,6 +269,7 @@ func (f *rowReader) set(
 	guest := f.fields.lastGuest || f.fields.lastEmpty && f.schema.Grow
 	if err != nil && c.Owner && guest && !f.fields.config.Unlabelled {
 		f.lacksOwner = true
+		into[0] = math.NaN()
 		return nil
 	}
 	if err == nil && c.Key && math.IsNaN(into[0]) {
@@ -327,6 +360,11 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 		}
 		return f.checker.Text(c, k, text, into[0])
 	})
+	if f.fields.config.Aliases != nil && f.schema.Columns[k].Owner && !math.IsNaN(row[f.places[k]]) {
+		if alias, ok := records.EmailAlias(text); ok {
+			f.aliases = f.aliases.With(alias)
+		}
+	}
 	if err != nil || len(f.faults) > faults || f.schema.Columns[k].Kind != schemas.Time {
 		return err
 	}

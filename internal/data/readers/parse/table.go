@@ -46,6 +46,7 @@ type Table struct {
 	notes    sideNotes
 	searches *schemas.Schema // the schema, if it has a search column
 
+	noRow      bool // true if the last line was rejected as a header or a row of totals
 	twoHeaders bool // true if the first row is a second header line and must be skipped
 
 	rawHeader []string  // the header before trimming and normalisation
@@ -191,6 +192,7 @@ func (t *Table) LookAhead(see func(row []string)) {
 // because spreadsheets often leave them below a table. Reading can continue after a validate.BadRow
 // error, but not after any other error.
 func (t *Table) Next() (line int, fields []string, err error) {
+	t.noRow = false
 	for {
 		if fields, err = t.record(); err != nil {
 			return 0, nil, t.end(err)
@@ -204,10 +206,12 @@ func (t *Table) Next() (line int, fields []string, err error) {
 	}
 	t.first = cmp.Or(t.first, t.Line)
 	if err := t.checkRepeatedHeader(fields); err != nil {
+		t.noRow = true
 		return t.Line, nil, t.badRow(err)
 	}
 	if t.totals != nil && !isBlank(fields) {
 		if err := t.totals.Row(fields); err != nil {
+			t.noRow = true
 			return t.Line, nil, t.badRow(err)
 		}
 	}

@@ -54,6 +54,15 @@ func (f *timeParser) learn(text string) {
 	}
 }
 
+// contradicted returns an error if dates were read in the saved order, but the file has the given
+// other order.
+func (f *timeParser) contradicted(order string) error {
+	if !f.guessed || order == "" || order == f.earlierOrder {
+		return nil
+	}
+	return usererr.WithKind(fmt.Errorf("later dates are %s", order), schemas.ErrDates)
+}
+
 // yearFirst moves the year from the end of a date to the start, if the order of day and month is
 // known. A date whose order contradicts earlier dates in the file is left unchanged. Parsing that
 // date then fails with an error that asks for the date format.
