@@ -115,6 +115,9 @@ func (l *Layout) Undoes(before, after schemas.Row) bool {
 // Update turns an incoming line into the new version of a stored line. The stored ids, time,
 // customer and outcome stay where the incoming line has none. A replaced customer becomes an alias.
 func (l *Layout) Update(incoming *Line, stored Line) {
+	if l.otherCustomer(incoming, &stored) {
+		stored.Aliases = stored.Aliases.With(reassigned)
+	}
 	incoming.Aliases = stored.Aliases.Join(incoming.Aliases)
 	for i := range l.columns {
 		c := &l.columns[i]

@@ -13,6 +13,12 @@ import (
 // zero value is empty.
 type Aliases string
 
+// reassigned is an entry that is no id. It marks a row that has passed to another customer.
+const reassigned = 0
+
+// Reassigned reports whether an id in the list may be of another customer than the row names.
+func (a Aliases) Reassigned() bool { return a.Has(reassigned) }
+
 // All iterates over the ids.
 func (a Aliases) All() iter.Seq[float64] {
 	return func(yield func(float64) bool) {
@@ -106,7 +112,7 @@ func (c *column) shareAlias(a, b *Line) bool {
 	}
 	ids := a.Aliases.With(CustomerValue(c.Column, a.Row[c.from]))
 	for id := range b.Aliases.With(CustomerValue(c.Column, b.Row[c.from])).All() {
-		if ids.Has(id) {
+		if id != reassigned && ids.Has(id) {
 			return true
 		}
 	}

@@ -9,34 +9,21 @@ import (
 
 // Matcher finds the tombstones that apply to rows of a schema. It is not safe for concurrent use.
 type Matcher struct {
-	visitors Visitors
-	times    Times
-	// sets holds the tombstones, grouped by HMAC secret. It is empty if no owner can match.
-	sets []markedSet
-	all  *Tombstone // applies to every row; nil unless the whole device was erased
-}
-
-type markedSet struct {
-	marks  *marker
-	stones map[mark]Tombstone
+	ids   Identities
+	times Times
+	sets  markedSets // empty if no owner can match
+	all   *Tombstone // applies to every row; nil unless the whole device was erased
 }
 
 // NewMatcher returns a Matcher that checks rows of the schema s against ts.
 func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
-	m := &Matcher{visitors: VisitorsOf(s), times: TimesOf(s)}
+	m := &Matcher{times: TimesOf(s)}
 	if t, ok := ts.Find(Person{everyone}); ok {
 		m.all = &t
 	}
-	if !m.visitors.Searchable() {
-		return m
-	}
-	for key, stones := range ts {
-		for _, t := range stones {
-			if t.State != Lifted {
-				m.sets = append(m.sets, markedSet{newMarker(key), stones})
-				break
-			}
-		}
+	if len(ts) > 0 && VisitorsOf(s).Searchable() {
+		m.ids = IdentitiesOf(s)
+		m.sets = ts.markedSets()
 	}
 	return m
 }
@@ -47,13 +34,13 @@ func (m *Matcher) Idle() bool { return len(m.sets) == 0 && m.all == nil }
 
 // of iterates over the tombstones of a row's owners, or of a guest's session. It skips tombstones
 // in the state Lifted, which no longer block any rows.
-func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
+func (m *Matcher) of(row schemas.Row, aliases records.Aliases) iter.Seq[Tombstone] {
 	return func(yield func(Tombstone) bool) {
 		if m.all != nil && !yield(*m.all) {
 			return
 		}
 		for _, set := range m.sets {
-			for hash := range m.visitors.of(row) {
+			for hash := range m.ids.visitors.of(row, aliases) {
 				if t, has := set.stones[set.marks.of(hash)]; has && t.State != Lifted && !yield(t) {
 					return
 				}
@@ -62,17 +49,27 @@ func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	}
 }
 
-// Erased reports whether a stored row must be destroyed because its owner was erased. This is true
-// if the row arrived before the erasure, or if the owner's tombstone would block the row from being
-// imported. The row's timestamp is treated as having no time zone, because the store does not
-// record whether it had one.
-func (m *Matcher) Erased(row schemas.Row, arrived int64) bool {
-	for t := range m.of(row) {
-		if arrived <= t.Erased || t.blocks(m.times.timing(row, arrived, Zoneless)) {
+// inErasedRecord reports whether a row without a customer belongs to an erased customer's record.
+func (m *Matcher) inErasedRecord(row schemas.Row, from Provenance) bool {
+	for value := range m.ids.ofRecord(row, from) {
+		if _, erased := m.sets.find(value); erased {
 			return true
 		}
 	}
 	return false
+}
+
+// Erased reports whether a stored row must be destroyed because its owner was erased. This is true
+// if the row arrived before the erasure, or if a tombstone would block the row from being imported.
+// The row's timestamp is treated as having no time zone, because the store does not record whether
+// it had one.
+func (m *Matcher) Erased(row schemas.Row, from Provenance, arrived int64) bool {
+	for t := range m.of(row, from.Aliases) {
+		if arrived <= t.Erased || t.blocks(m.times.timing(row, arrived, Zoneless)) {
+			return true
+		}
+	}
+	return m.inErasedRecord(row, from)
 }
 
 // Gate filters the rows of one import. It rejects rows that have expired, and rows whose owner has
@@ -81,6 +78,11 @@ type Gate struct {
 	Expired int // number of rows rejected as too old
 	Blocked int // number of rows rejected because their owner was erased
 
+	// Current returns the node's tombstones, which may be newer than those of NewGate.
+	Current func() Tombstones
+
+	source      records.Source
+	sales       *erasedSales // set by the first call of BlocksSale
 	matcher     *Matcher
 	histories   *Histories
 	now, cutoff int64
@@ -89,7 +91,8 @@ type Gate struct {
 // NewGate returns a Gate that rejects rows dated before the cutoff, and rows that are blocked by
 // one of the tombstones ts.
 func NewGate(s *schemas.Schema, source records.Source, ts Tombstones, now, cutoff int64) *Gate {
-	return &Gate{matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
+	return &Gate{Current: func() Tombstones { return ts }, source: source,
+		matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
 }
 
 // Admit reports whether a row may be stored. It may also modify the row's history columns, which
@@ -99,12 +102,19 @@ func (g *Gate) Admit(row schemas.Row, aliases records.Aliases, timing Timing) bo
 	if g.matcher.Idle() && g.cutoff == Never {
 		return true
 	}
-	for t := range g.matcher.of(row) {
+	for t := range g.matcher.of(row, aliases) {
 		g.histories.Note(row)
 		if t.blocks(g.matcher.times.timing(row, g.now, timing)) {
 			g.Blocked++
 			return false
 		}
+	}
+	from := Provenance{Source: g.source, Request: g.source == records.Loose,
+		GuessedTime: timing == Undated}
+	if g.matcher.inErasedRecord(row, from) {
+		g.histories.Note(row)
+		g.Blocked++
+		return false
 	}
 	if at, dated := g.matcher.times.Of(row, g.now); dated && at < g.cutoff {
 		g.histories.Note(row)
@@ -112,5 +122,25 @@ func (g *Gate) Admit(row schemas.Row, aliases records.Aliases, timing Timing) bo
 		return false
 	}
 	g.histories.Blank(row)
+	return true
+}
+
+// BlocksSale reports whether a row equals an erased row without an id that no earlier call has used
+// up. Call it for the rows that Admit rejected because of their customer, and then for each new row
+// without an id and a customer, which must not be stored if the result is true. `s` is the row's
+// schema. The table must be locked, so that no erasure is missed.
+func (g *Gate) BlocksSale(row schemas.Row, s *schemas.Schema) bool {
+	if g.sales == nil {
+		g.sales = &erasedSales{used: Sales{}}
+		if VisitorsOf(s).Searchable() {
+			g.sales.sets = g.Current().markedSets()
+		}
+	}
+	if !g.sales.blocks(row, s) {
+		return false
+	}
+	if !g.sales.layout.HasCustomer(row) { // Admit has counted the others
+		g.Blocked++
+	}
 	return true
 }

@@ -4,8 +4,8 @@
 //
 //	who, err := forget.Named("u247")
 //	stones = stones.Order(who, now, newest, key)   // persist before removing rows
-//	gate := forget.NewGate(schema, stones, now, cutoff)
-//	if gate.Admit(row, forget.Exact) { … }
+//	gate := forget.NewGate(schema, source, stones, now, cutoff)
+//	if gate.Admit(row, aliases, forget.Exact) { … }
 package forget
 
 import (
@@ -17,14 +17,15 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 )
 
 // Person identifies a row owner (a customer) in any table. It lists every value that an owner
 // column could store for the owner's id. The same id can be written in several ways, such as 77 and
 // 77.0, so the list has the hash of each form. If the id is an integer, the list also has an entry
-// that matches numeric owner columns (see the `numbered` function). A Person may also list sessions
-// (see Visitors). The list is sorted.
+// that matches numeric owner columns (see records.NumberedCustomer). A Person may also list sessions
+// and records (see Links). The list is sorted.
 type Person []float64
 
 // With returns the union of two lists.
@@ -54,7 +55,7 @@ func Named(id string) (Person, error) {
 	if m := wholeNumber.FindStringSubmatch(id); m != nil {
 		who = append(who, schemas.HashOwner(m[1]), schemas.HashOwner(m[1]+".0"))
 		if n, err := strconv.ParseUint(m[1], 10, 32); err == nil {
-			who = append(who, numbered(float64(n)))
+			who = append(who, records.NumberedCustomer(float64(n)))
 		}
 	}
 	if hash, ok := schemas.HashSession(id); ok {
@@ -63,12 +64,6 @@ func Named(id string) (Person, error) {
 	slices.Sort(who)
 	return slices.Compact(who), nil
 }
-
-// numbered converts an owner id from a numeric column to the value that a Person stores for it. The
-// result is above the range of hashed ids, so it never equals a hash. Numeric and hashed ids must
-// be kept apart: 0077 and 77 are the same owner in a numeric column, but different owners in a
-// hashed column.
-func numbered(id float64) float64 { return schemas.OwnerHashes + 1 + id }
 
 // placed is a column together with its position in a row. The column's values are row[from:to].
 type placed struct {
@@ -115,15 +110,7 @@ func (o Owners) of(row schemas.Row) iter.Seq[float64] {
 	return func(yield func(float64) bool) {
 		for _, c := range o {
 			x := row[c.from]
-			switch {
-			case math.IsNaN(x):
-				continue
-			case len(c.Categories) > 0:
-				x = schemas.HashOwner(c.Categories[int(x)-1])
-			case !c.Hashed:
-				x = numbered(x)
-			}
-			if !yield(x) {
+			if !math.IsNaN(x) && !yield(records.CustomerValue(c.Column, x)) {
 				return
 			}
 		}

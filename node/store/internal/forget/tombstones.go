@@ -81,6 +81,61 @@ func (m *marker) of(hash float64) mark {
 	return mark(m.mac.Sum(m.buf[:0]))
 }
 
+// markedSet holds the tombstones of one secret.
+type markedSet struct {
+	marks  *marker
+	stones map[mark]Tombstone
+}
+
+// markedSets looks up many values in Tombstones. It is not safe for concurrent use.
+type markedSets []markedSet
+
+// markedSets omits the secrets whose tombstones block nothing.
+func (ts Tombstones) markedSets() (sets markedSets) {
+	for key, stones := range ts {
+		for _, t := range stones {
+			if t.State != Lifted {
+				sets = append(sets, markedSet{newMarker(key), stones})
+				break
+			}
+		}
+	}
+	return sets
+}
+
+// find returns the tombstone of a value that is in the strictest state.
+func (sets markedSets) find(value float64) (found Tombstone, ok bool) {
+	for _, set := range sets {
+		if t, has := set.stones[set.marks.of(value)]; has && (!ok || t.State < found.State) {
+			found = t
+			ok = true
+		}
+	}
+	return found, ok
+}
+
+// Lacking returns the values that have no tombstone.
+func (ts Tombstones) Lacking(values Person) Person {
+	sets := ts.markedSets()
+	return slices.DeleteFunc(slices.Clone(values), func(value float64) bool {
+		_, has := sets.find(value)
+		return has
+	})
+}
+
+// Blocking returns finished tombstones for the records of a customer whom ts has erased already. The
+// result is to be merged into ts. It has no time of erasure, because a record is blocked at any time.
+func (ts Tombstones) Blocking(values Person) Tombstones {
+	added := Tombstones{}
+	for s := range ts {
+		marks := newMarker(s)
+		for _, value := range values {
+			added.put(s, marks.of(value), Tombstone{State: Blocks, Orders: 1})
+		}
+	}
+	return added
+}
+
 func (ts Tombstones) clone() Tombstones {
 	next := Tombstones{}
 	for s, stones := range ts {

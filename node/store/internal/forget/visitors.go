@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 )
 
@@ -32,11 +33,13 @@ func (v Visitors) Names() []string { return append(v.owners.Names(), Owners(v.se
 // Searchable reports whether the schema has a column that a search can examine.
 func (v Visitors) Searchable() bool { return len(v.owners)+len(v.session) > 0 }
 
-// Guest reports whether a row is an event that names no customer.
-func (v Visitors) Guest(row schemas.Row) bool {
-	return v.events &&
-		!slices.ContainsFunc(v.customers, func(c placed) bool { return !math.IsNaN(row[c.from]) })
+// Named reports whether a row names a customer.
+func (v Visitors) Named(row schemas.Row) bool {
+	return slices.ContainsFunc(v.customers, func(c placed) bool { return !math.IsNaN(row[c.from]) })
 }
+
+// Guest reports whether a row is an event that names no customer.
+func (v Visitors) Guest(row schemas.Row) bool { return v.events && !v.Named(row) }
 
 // Session returns the value that a Person holds for the row's session. It returns false if the row
 // has no session.
@@ -51,25 +54,38 @@ func (v Visitors) Session(row schemas.Row) (float64, bool) {
 // result is negative, so it never equals the value for a customer.
 func sessionValue(hash float64) float64 { return -1 - hash }
 
-// of iterates over the values of a row's customers, or yields the value of a guest's session.
-func (v Visitors) of(row schemas.Row) iter.Seq[float64] {
+// of iterates over the values of a row's customers and their aliases, or yields the value of a
+// guest's session.
+func (v Visitors) of(row schemas.Row, aliases records.Aliases) iter.Seq[float64] {
 	return func(yield func(float64) bool) {
 		if session, ok := v.Session(row); ok && v.Guest(row) {
 			yield(session)
-		} else {
-			v.owners.of(row)(yield)
+			return
 		}
+		for value := range v.owners.of(row) {
+			if !yield(value) {
+				return
+			}
+		}
+		aliases.All()(yield)
 	}
 }
 
-// Has reports whether a row belongs to the given person.
+// Has reports whether a row names the given person, or is a guest's event in that person's session.
 func (v Visitors) Has(row schemas.Row, who Person) bool {
-	for value := range v.of(row) {
-		if who.Has(value) {
-			return true
-		}
+	return Identities{visitors: v}.Has(row, Provenance{}, who)
+}
+
+// spelling returns the value of a row's customer, if the row has aliases and all of them are other
+// spellings of that customer.
+func (v Visitors) spelling(row schemas.Row, aliases records.Aliases) (float64, bool) {
+	if aliases == "" || aliases.Reassigned() || len(v.customers) != 1 {
+		return 0, false
 	}
-	return false
+	for value := range v.owners.of(row) {
+		return value, true
+	}
+	return 0, false
 }
 
 // Lacks reports whether no search can be relied on to find the row. It is like Owners.Lacks, except

@@ -93,7 +93,9 @@ func (r *Restore) AddTo(s *Summary) {
 	s.Receipts, s.ErasedRows = r.receipts, s.ErasedRows+r.tx.ReplayedRows
 	for _, stones := range r.tx.Replayed {
 		for _, stone := range stones {
-			s.ErasedAt = append(s.ErasedAt, stone.Erased)
+			if stone.Erased != 0 { // an import may have blocked further records of an erased customer
+				s.ErasedAt = append(s.ErasedAt, stone.Erased)
+			}
 		}
 	}
 }

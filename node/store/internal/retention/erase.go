@@ -21,7 +21,7 @@ import (
 // The last two steps are idempotent, and OpenTables repeats them while an erasure is unfinished.
 
 // OrderErasure starts an erasure by storing the tombstones for a row owner and the owner's
-// sessions. The argument must be a result of FindOwner.
+// sessions and records. The argument must be a result of FindOwner.
 func (n Node) OrderErasure(o *Owned) error {
 	if o.who == nil {
 		return errors.New("the row owner was not returned by FindOwner")
@@ -34,7 +34,7 @@ func (n Node) TombstoneOf(o *Owned) *Tombstone { return n.tombstoneOf(o.who) }
 
 // FinishErasures hides and destroys the rows of unfinished erasures.
 func (n Node) FinishErasures(ctx context.Context, orders forget.Tombstones) error {
-	orders, err := n.orderMissedSessions(ctx, orders)
+	orders, err := n.orderLinks(ctx, orders)
 	// Hide the rows first, then destroy them. An error from hiding is not reported, because
 	// destroying the rows either succeeds anyway or reports the cause itself.
 	hidden := n.hideOrdered(ctx, orders) == nil
@@ -91,7 +91,7 @@ func (n Node) withOrdered(
 func (n Node) passOwned(ctx context.Context, f func(*table.RowPass) error) error {
 	tables, failed := n.open()
 	for _, t := range tables {
-		if !forget.VisitorsOf(t.Schema()).Searchable() {
+		if !isSearchable(t.Schema()) {
 			continue
 		}
 		if err := t.Pass(ctx, f); err != nil {

@@ -51,7 +51,7 @@ type Owned struct {
 	Jobs []string `json:"jobs,omitempty"`
 
 	who       forget.Person
-	covered   forget.Person // who, and the sessions in which that customer has events
+	covered   forget.Person // who, and that customer's other spellings, sessions and records
 	latest    int64         // latest timestamp of the owner's rows
 	suspended bool
 }
@@ -183,15 +183,15 @@ func CheckOwners(schema, held *schemas.Schema) error {
 }
 
 // FindOwner searches all tables for the rows of the owner with the given id. It also finds rows
-// that are stored but no longer used, and the guest events in the owner's sessions. If `values` is
-// true, the result includes the rows' values.
+// that are stored but no longer used, and the rows without a customer in the owner's sessions and
+// records. If `values` is true, the result includes the rows' values.
 func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	who, err := forget.Named(id)
 	if err != nil {
 		return nil, err
 	}
-	sessions, _ := n.sessionsOf(ctx, who) // searchAll reports the tables that cannot be read
-	o := &Owned{who: who, covered: who.With(sessions), Tombstone: n.tombstoneOf(who)}
+	linked, _ := n.linksOf(ctx, who, nil) // searchAll reports the tables that cannot be read
+	o := &Owned{who: who, covered: linked.all(), Tombstone: n.tombstoneOf(who)}
 	o.suspended = n.Policy.IsSuspended(who)
 	return o, n.searchAll(ctx, o, values)
 }
@@ -252,8 +252,9 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 		}
 	}
 	keys, owned := schemas.NewKeys(pass.Schema()), map[predictionlog.Key]bool{}
+	ids := forget.IdentitiesOf(pass.Schema())
 	err := pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
-		if !o.wants(visitors, row, &found.Ownerless) {
+		if !o.wants(visitors, row, &found.Ownerless) && !ids.Has(row, table.ProvenanceOf(m), o.covered) {
 			return
 		}
 		if pass.Schema().LogPredictions && keys != nil && !o.Nobody {

@@ -44,7 +44,7 @@ func (n Node) open() (open []*table.Table, err error) {
 	return open, err
 }
 
-// Suspend hides the rows and sessions of the given row owners in all tables. Unless the keep
+// Suspend hides the rows, sessions and records of the given row owners in all tables. Unless the keep
 // argument is true, it also ends the suspension of all other owners.
 func (n Node) Suspend(ctx context.Context, ids []string, keep bool) error {
 	var all forget.Person
@@ -55,8 +55,8 @@ func (n Node) Suspend(ctx context.Context, ids []string, keep bool) error {
 		}
 		all = all.With(who)
 	}
-	sessions, failed := n.sessionsOf(ctx, all)
-	n.Policy.Suspend(all.With(sessions), keep)
+	linked, failed := n.linksOf(ctx, all, nil)
+	n.Policy.Suspend(linked.all(), keep)
 	// Skip the tables that could not be opened. Their rows need no hiding, because nothing can use
 	// them.
 	tables, _ := n.open()

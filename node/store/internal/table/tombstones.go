@@ -26,13 +26,49 @@ func (tx *Tx) NewGate(source records.Source) *forget.Gate {
 	m := tx.table.policy.Moment(0, schemas.IsEventLog(tx.Schema()))
 	keep, _ := m.Periods(tx.Schema()) // the period for guests starts only now
 	_, cutoff := m.Cutoffs(keep)
-	return forget.NewGate(tx.Schema(), source, *tx.tombstones, tx.table.Now().Unix(), cutoff)
+	gate := forget.NewGate(tx.Schema(), source, *tx.tombstones, tx.table.Now().Unix(), cutoff)
+	gate.Current = tx.table.policy.Tombstones
+	return gate
+}
+
+// BlockRecords durably adds tombstones for the records of rows that a gate rejected because of their
+// customer, so that they do not return without the name. The rows have the transaction's schema, and
+// those without a customer or an id are ignored. Erased and later gates cover these records: the
+// caller must drop or destroy their lines without a customer.
+func (tx *Tx) BlockRecords(source records.Source, rows []schemas.Row) error {
+	ids := forget.IdentitiesOf(tx.Schema())
+	visitors := forget.VisitorsOf(tx.Schema())
+	var values forget.Person
+	for _, row := range rows {
+		if visitors.Named(row) {
+			values = append(values, ids.Records(row, source)...)
+		}
+	}
+	return tx.block(values)
+}
+
+// block adds finished tombstones for records. It writes nothing if they all exist, or in a dry run.
+func (tx *Tx) block(values forget.Person) error {
+	policy := tx.table.policy
+	added := policy.Tombstones().Blocking(policy.Tombstones().Lacking(values))
+	if len(added) == 0 {
+		return nil
+	}
+	known := tx.tombstones.Merge(added)
+	tx.tombstones = &known
+	if tx.IsDryRun() {
+		return nil
+	}
+	return policy.UpdateTombstones(
+		func(ts forget.Tombstones) forget.Tombstones { return ts.Merge(added) })
 }
 
 // ErasedBy returns a predicate that selects the stored rows covered by the given tombstones.
 func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 	matcher := forget.NewMatcher(schema, stones)
-	return func(row schemas.Row, m *engine.Meta) bool { return matcher.Erased(row, m.Arrived) }
+	return func(row schemas.Row, m *engine.Meta) bool {
+		return matcher.Erased(row, ProvenanceOf(m), m.Arrived)
+	}
 }
 
 // Erased is ErasedBy for the tombstones that the node had when the transaction started.
@@ -55,7 +91,11 @@ func (tx *Tx) enforceTombstones() error {
 	case !tx.staging || now == tx.tombstones || tx.Schema() == nil:
 		return nil
 	}
-	erased := ErasedBy(tx.Schema(), now.NotAppliedTo(*tx.tombstones))
+	since := now.NotAppliedTo(*tx.tombstones)
+	if len(since) == 0 {
+		return nil
+	}
+	erased := ErasedBy(tx.Schema(), since)
 	own := slices.DeleteFunc(tx.Blocks(),
 		func(b *engine.Block) bool { return !tx.Changed(b.Place) })
 	pass := tx.NewPass(context.Background())
@@ -85,7 +125,7 @@ func (tx *Tx) restoreTombstones(own forget.Tombstones) error {
 	tx.RemoveValue(TombstonesValue)
 	if since := own.Merge(backup).NotAppliedTo(backup); len(since) > 0 {
 		pass := tx.NewPass(context.Background())
-		n, err := pass.removeWithSessions(ErasedBy(tx.Schema(), since))
+		n, err := pass.removeLinked(ErasedBy(tx.Schema(), since))
 		if err == nil {
 			err = tx.PruneVocabulary(pass.ctx)
 		}
@@ -103,4 +143,18 @@ func (tx *Tx) restoreTombstones(own forget.Tombstones) error {
 	}
 	return tx.table.policy.UpdateTombstones(
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Merge(backup) })
+}
+
+// removeLinked is like RemoveRows, but also removes the rows without a customer in the sessions and
+// records of the selected rows, and blocks those records. A backup may hold rows that the node lacked
+// at the time of an erasure.
+func (pass *RowPass) removeLinked(gone Predicate) (int, error) {
+	links, err := pass.LinksOf(gone)
+	if err == nil {
+		err = pass.block(links.Records().With(links.Sales.Values(nil)))
+	}
+	if err != nil {
+		return 0, err
+	}
+	return pass.RemoveRows(gone.OrOwnedBy(pass.Schema(), links.Sessions().With(links.Records())))
 }

@@ -1,0 +1,56 @@
+package forget
+
+import (
+	"maps"
+	"slices"
+
+	"choir.example/internal/data/records"
+	"choir.example/internal/data/schemas"
+)
+
+// Links collects what a customer's rows in one table link the customer to. An erasure must cover
+// these too, and must find them first, because only the rows hold the links.
+type Links struct {
+	Sales Sales // the rows that have neither an id nor a session
+
+	ids       Identities
+	layout    *records.Layout
+	spellings map[float64]bool // the customer's e-mail address as the rows write it
+	sessions  map[float64]bool
+	records   map[float64]bool
+}
+
+// NewLinks returns empty Links for rows of the schema s.
+func NewLinks(s *schemas.Schema) *Links {
+	return &Links{Sales: Sales{}, ids: IdentitiesOf(s), layout: records.NewLayout(s),
+		spellings: map[float64]bool{}, sessions: map[float64]bool{}, records: map[float64]bool{}}
+}
+
+// Add notes the links of one of the customer's rows.
+func (l *Links) Add(row schemas.Row, from Provenance) {
+	visitors := l.ids.visitors
+	if spelling, ok := visitors.spelling(row, from.Aliases); ok {
+		l.spellings[spelling] = true
+	}
+	session, inSession := visitors.Session(row)
+	if inSession && visitors.Named(row) {
+		l.sessions[session] = true
+	}
+	values := l.ids.Records(row, from.Source)
+	for _, value := range values {
+		l.records[value] = true
+	}
+	if len(values) == 0 && !inSession {
+		l.Sales[l.layout.SaleHash(row)]++
+	}
+}
+
+// Spellings returns the forms in which the rows write the customer's e-mail address. Predictions and
+// the rows of earlier versions are found only by those.
+func (l *Links) Spellings() Person { return slices.Sorted(maps.Keys(l.spellings)) }
+
+// Sessions returns the customer's sessions, whose guest events count as the customer's.
+func (l *Links) Sessions() Person { return slices.Sorted(maps.Keys(l.sessions)) }
+
+// Records returns the values of the customer's records.
+func (l *Links) Records() Person { return slices.Sorted(maps.Keys(l.records)) }
