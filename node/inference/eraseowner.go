@@ -55,13 +55,8 @@ const searchBatchSize = 512
 // search finds one customer's cached predictions. The argument `o` identifies the customer and
 // collects the results. If `erase` is true, search also evicts those predictions and overwrites
 // their inputs.
-//
-// search also counts the cached rows that belong to no customer, and the node reports that count.
-// An erased prediction may contain such rows. If the count dropped, it would reveal that the node
-// had data about the erased customer. The rows of an erased prediction are therefore still counted
-// until the prediction would have expired.
 func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
-	tests := map[modelRef]func(id func() string, at time.Time, row schemas.Row) bool{}
+	tests := map[modelRef]func(store.CachedRow) bool{}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.evict(now)
@@ -73,11 +68,6 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 		r := &m.ring[n%uint64(len(m.ring))]
 		if n < m.first { // This prediction was evicted while the loop had released the lock.
 			continue
-		}
-		if !o.Nobody {
-			o.OwnerlessPredictions += int(r.orphans)
-		} else if erase {
-			r.orphans = 0
 		}
 		if at, has := m.byID[r.id]; !has || at != n || r.width == 0 {
 			continue
@@ -94,13 +84,17 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 		if tests[k] == nil {
 			tests[k] = o.InPredictions(k.model.Name, schema)
 		}
-		found, id := false, func() string { return hex.EncodeToString(r.id[:]) }
-		before := o.OwnerlessPredictions
-		for row := range slices.Chunk(values, len(values)/int(r.count)) {
-			found = tests[k](id, time.Unix(0, r.at), row) || found
+		sent, _ := unpackRawInputs(m.rawInputsOf(r)) // the server encoded them itself
+		aliases := aliasesByRow(sent)
+		cached := store.CachedRow{At: time.Unix(0, r.at),
+			ID: func() string { return hex.EncodeToString(r.id[:]) }}
+		found := false
+		for i, row := range slices.Collect(slices.Chunk(values, len(values)/int(r.count))) {
+			cached.Row = row
+			cached.Aliases = aliases[i]
+			found = tests[k](cached) || found
 		}
 		if found && erase {
-			r.orphans = uint16(min(o.OwnerlessPredictions-before, math.MaxUint16))
 			r.erased = true
 			delete(m.byID, r.id)
 			clear(m.values(r))

@@ -161,9 +161,11 @@ func (s *Server) readExtended(
 			err = nil
 		}
 	}
+	sent := emailAliases(schema, read, space.columns, len(rows))
 	if own.Grow {
-		p.rawInputs = packRawInputs(replacedValues(schema, read, space.columns, rows, !warnings.Empty()))
+		sent = append(sent, replacedValues(schema, read, space.columns, rows, !warnings.Empty())...)
 	}
+	p.rawInputs = packRawInputs(sent)
 	return err
 }
 

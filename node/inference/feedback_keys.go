@@ -38,7 +38,7 @@ func checkHistoryKeys(own *schemas.Schema, outcomes []outcome) (warning string, 
 }
 
 // sumsOrders reports whether a model forecasts the totals of customers' orders. Its predictions are
-// not cached: they take no feedback, and an erasure would count them as rows without an owner.
+// not cached, because they take no feedback.
 func sumsOrders(s *schemas.Schema) bool {
 	return schemas.HasTotals(s) && schemas.CustomerColumn(s) != ""
 }

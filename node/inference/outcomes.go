@@ -54,6 +54,7 @@ func (f *Feedback) outcomes(
 			continue
 		}
 		o := outcome{row: first + i, Outcome: store.Outcome{ID: f.PredictionID, Basket: baskets}}
+		o.Aliases = aliasesByRow(sent.byRow[o.row])[o.row]
 		if number+i > 1 {
 			o.ID = fmt.Sprintf("%s/%d", f.PredictionID, number+i)
 		}

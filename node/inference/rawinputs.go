@@ -26,6 +26,8 @@ type rawInput struct {
 	Row    int    `json:"r"`
 	Column string `json:"c"`
 	Value  any    `json:"v"` // decoded JSON value
+	// Alias is set instead of the column and value, for a further id of the row's customer.
+	Alias float64 `json:"a,omitempty"`
 }
 
 // maxRawInputBytes is the maximum length of an unknown text value that the prediction cache keeps
@@ -57,7 +59,7 @@ func replacedValues(
 				continue
 			}
 			if v := valueAt(&columns[i], n, c.Kind == schemas.Sequence); v != nil && v != row[at] {
-				sent = append(sent, rawInput{n, c.Name, v})
+				sent = append(sent, rawInput{Row: n, Column: c.Name, Value: v})
 			}
 		}
 	}
@@ -190,14 +192,15 @@ func (a *inputRestorer) onlyInRelease(n int, row schemas.Row) (lost []rawInput) 
 		switch from, to := own.Place(c.Name); {
 		case from == to:
 		case c.Kind == schemas.Sequence:
-			lost = append(lost, rawInput{n, c.Name, idsIn(values)})
+			lost = append(lost, rawInput{Row: n, Column: c.Name, Value: idsIn(values)})
 		case !math.IsNaN(row[from]):
 		case c.Kind == schemas.Category:
-			lost = append(lost, rawInput{n, c.Name, c.Categories[int(values[0])]})
+			lost = append(lost, rawInput{Row: n, Column: c.Name, Value: c.Categories[int(values[0])]})
 		case len(c.Categories) > 0:
-			lost = append(lost, rawInput{n, c.Name, c.Categories[int(values[0])-1]})
+			lost = append(lost, rawInput{Row: n, Column: c.Name,
+				Value: c.Categories[int(values[0])-1]})
 		default:
-			lost = append(lost, rawInput{n, c.Name, values[0]})
+			lost = append(lost, rawInput{Row: n, Column: c.Name, Value: values[0]})
 		}
 	}
 	return lost

@@ -108,10 +108,6 @@ type predictionEntry struct {
 
 	zoneless bool // true if the request gave a time without a time zone
 	erased   bool // true if the inputs were overwritten because a customer was erased
-	// `orphans` is the number of rows in this prediction that had no customer id. It is set when
-	// the whole prediction is erased because one of its other rows belongs to an erased customer.
-	// Later searches for a customer's rows still report this number; see recentPredictions.search.
-	orphans uint16
 }
 
 // block is a chunk of storage for row values. It is dropped when its last prediction is evicted.

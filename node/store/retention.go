@@ -20,17 +20,12 @@ func (t *Tables) node() retention.Node {
 }
 
 // FindOwner searches all tables for the rows of the customer with the given id, including hidden
-// rows and the guest events in the customer's sessions. The id "session:ID" finds the guest events
-// of one session. The result includes the rows' contents only if `values` is true. The result also
+// rows and the rows without a customer in the customer's sessions and records. The id "session:ID"
+// finds the guest events of one session.
+// The result includes the rows' contents only if `values` is true. The result also
 // lists data that could not be searched, such as damaged rows.
 func (t *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	return t.node().FindOwner(ctx, id, values)
-}
-
-// FindOwnerless counts the rows that have no owner, in the tables that have an owner column. Pass
-// the result to Erase to destroy these rows.
-func (t *Tables) FindOwnerless(ctx context.Context) (*Owned, error) {
-	return t.node().FindOwnerless(ctx)
 }
 
 // Erase destroys the rows of an owner found by FindOwner, in all tables that have an owner column,
@@ -38,15 +33,7 @@ func (t *Tables) FindOwnerless(ctx context.Context) (*Owned, error) {
 // rows, even in an older copy of the tables' files. Erase sets o.Tombstone. If the erasure is
 // unfinished, FinishErasures or the next OpenTables resumes it. Models that were trained on the
 // rows do not change.
-//
-// If o comes from FindOwnerless, Erase destroys the rows that have no owner, and records no
-// tombstone.
 func (t *Tables) Erase(ctx context.Context, o *Owned) error {
-	if o.Nobody {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		return t.node().EraseOwnerless(ctx)
-	}
 	if err := t.node().OrderErasure(o); err != nil {
 		return fmt.Errorf("nothing was erased: %w", err)
 	}

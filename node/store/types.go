@@ -73,6 +73,9 @@ type (
 	// OwnedRow is one row of a row owner, such as a customer, with its values in human-readable
 	// form. See [choir.example/node/store/internal/retention.OwnedRow].
 	OwnedRow = retention.OwnedRow
+	// CachedRow is an input row of a cached prediction.
+	// See [choir.example/node/store/internal/retention.CachedRow].
+	CachedRow = retention.CachedRow
 	// Tombstone is kept after a customer's rows are erased. It describes which of that customer's
 	// rows are blocked from being stored again.
 	// See [choir.example/node/store/internal/retention.Tombstone].

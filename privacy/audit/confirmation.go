@@ -27,7 +27,8 @@ const (
 var outcomes = []string{OutcomeDone, OutcomeCancelled, OutcomePartial, OutcomeLost}
 
 // Erasure gaps are the reasons why a node may be unable to erase all of a customer's rows. A node
-// has the same gaps whichever customer it erases.
+// has the same gaps whichever customer it erases. Rows that never had a customer are not searched,
+// and are no gap.
 const (
 	NoGaps = "none" // NoGaps means that the node checked for all of the problems below and found none.
 
@@ -35,9 +36,13 @@ const (
 	GapColumn = "column"
 	// GapCollisions means that the column of customer ids is hashed into so few values that
 	// different customers get the same value.
-	GapCollisions  = "collisions"
-	GapRows        = "rows"        // some stored rows have no customer id
-	GapPredictions = "predictions" // some stored predictions have no customer id
+	GapCollisions = "collisions"
+	// GapRows means that some rows were stored before their table had that column. Nodes of earlier
+	// versions also report it for guests' rows.
+	GapRows = "rows"
+	// GapPredictions means that some stored predictions have no customer id. Only nodes of earlier
+	// versions report it.
+	GapPredictions = "predictions"
 	// GapTrainer means that an external trainer may read data of its own, outside the node's
 	// tables.
 	GapTrainer = "trainer"

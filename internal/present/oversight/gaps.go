@@ -15,11 +15,9 @@ type Gap struct {
 	Fix string // what the node owner should do, as an imperative
 }
 
-const predictionsExpire = "earlier predictions are dropped after 24 hours or when the node restarts"
-
-// SessionPredictionsFix is the fix for [audit.GapPredictions] if a table has a session column.
-const SessionPredictionsFix = "send the owner or session column with every prediction request " +
-	"(for an event log, the session is enough); " + predictionsExpire
+// NotSearchedNote states the limit of every erasure, including a complete one.
+const NotSearchedNote = "Rows and requests without a customer, such as guests' orders, are not " +
+	"searched, unless they belong to one of the customer's orders or sessions."
 
 // GapOf returns the explanation and the fix for one reason why an erasure was only partial. The
 // name is one of those in [audit.Gaps].
@@ -31,11 +29,11 @@ func GapOf(name string) Gap {
 				"choir data schema --no-customers --table NAME"},
 		audit.GapCollisions: {"an owner column cannot distinguish all customers",
 			"drop the table, remove min and max from that column, and import the files again"},
-		audit.GapRows: {"some rows have no customer id",
-			"add the owner column to the files that contained those rows and import the files again; then " +
-				"destroy any rows that still have no customer id with choir data erase --ownerless --yes"},
+		audit.GapRows: {"some rows were stored without their customer id",
+			"import the export again with its owner column, or delete the import that predates that " +
+				"column with choir data delete ID"},
 		audit.GapPredictions: {"stored predictions have no customer id",
-			"send the owner column with every prediction request; " + predictionsExpire},
+			"upgrade the node, which then finds predictions by the customer's orders"},
 		audit.GapTrainer: {"the external trainer may read its own data",
 			"erase the customer from the trainer's data manually; a node can confirm a complete erasure " +
 				"only if it has no trainer or sets trainer: {tables_only: true}"},

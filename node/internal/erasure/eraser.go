@@ -44,19 +44,7 @@ type Eraser struct {
 
 // Show returns the data that the node holds about a row owner.
 func (r *Eraser) Show(ctx context.Context, id string) (*store.Owned, error) {
-	return r.show(r.find(ctx, id, true))
-}
-
-func (r *Eraser) find(ctx context.Context, id string, values bool) (*store.Owned, error) {
-	if r.FlushLog != nil {
-		r.FlushLog()
-	}
-	return r.Tables.FindOwner(ctx, id, values)
-}
-
-// show completes the result of a search for a customer in the node's tables (`found`). It adds the
-// data that the node keeps outside its tables, such as cached predictions.
-func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
+	found, err := r.find(ctx, id, true)
 	if err != nil {
 		return nil, err
 	}
@@ -65,6 +53,13 @@ func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
 		r.Server.FindOwner(found)
 	}
 	return found, nil
+}
+
+func (r *Eraser) find(ctx context.Context, id string, values bool) (*store.Owned, error) {
+	if r.FlushLog != nil {
+		r.FlushLog()
+	}
+	return r.Tables.FindOwner(ctx, id, values)
 }
 
 // Erase destroys the data that the node holds about a row owner, and returns a summary of that
@@ -77,26 +72,6 @@ func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	if err != nil {
 		return nil, fmt.Errorf("nothing was erased: %w", err)
 	}
-	return r.erase(ctx, found, "erased a customer's rows")
-}
-
-// Ownerless counts the rows and cached predictions that have no row owner. If destroy is true,
-// it also erases them.
-func (r *Eraser) Ownerless(ctx context.Context, destroy bool) (*store.Owned, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	found, err := r.Tables.FindOwnerless(ctx)
-	if err != nil || !destroy {
-		return r.show(found, err)
-	}
-	return r.erase(ctx, found, "erased the rows that belong to no customer")
-}
-
-// erase destroys the rows that `found` lists, and logs the given message on success. r.mu must be
-// held.
-func (r *Eraser) erase(
-	ctx context.Context, found *store.Owned, message string,
-) (*store.Owned, error) {
 	found.TrainerData = r.TrainerData
 	// Destroy the personal models even if no rows were found. Otherwise, a change in the node's
 	// predictions would reveal whether it had any of the customer's rows.
@@ -125,7 +100,7 @@ func (r *Eraser) erase(
 	for i := range found.Predictions {
 		found.Predictions[i].Rows = nil
 	}
-	r.Log.Info(message, "rows", found.Count())
+	r.Log.Info("erased a customer's rows", "rows", found.Count())
 	return found, nil
 }
 

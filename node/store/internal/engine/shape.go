@@ -111,3 +111,21 @@ func KeepsTexts(schema *schemas.Schema) bool {
 	return schema != nil &&
 		slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.KeepsText() })
 }
+
+// StoredColumns returns the names of the columns with which a block was written.
+func (tx *Tx) StoredColumns(b *Block) (map[string]bool, error) {
+	encoded, err := tx.Value(shapeName(b.ShapeID))
+	if b.ShapeID == tx.shape.ID {
+		encoded, err = tx.shape.encoded, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	names := map[string]bool{}
+	r := canon.NewReader(encoded)
+	for r.More() {
+		names[r.String()] = true
+		r.Uint() // the width
+	}
+	return names, r.Close()
+}

@@ -23,7 +23,8 @@ import (
 
 // Person identifies a row owner (a customer) in any table. It lists every value that an owner
 // column could store for the owner's id. The same id can be written in several ways, such as 77 and
-// 77.0, so the list has the hash of each form. If the id is an integer, the list also has an entry
+// 77.0, or with capitals in an e-mail address, so the list has the hash of each form.
+// If the id is an integer, the list also has an entry
 // that matches numeric owner columns (see records.NumberedCustomer). A Person may also list sessions
 // and records (see Links). The list is sorted.
 type Person []float64
@@ -58,11 +59,40 @@ func Named(id string) (Person, error) {
 			who = append(who, records.NumberedCustomer(float64(n)))
 		}
 	}
+	for _, address := range capitalisations(id) {
+		who = append(who, schemas.HashOwner(address))
+	}
 	if hash, ok := schemas.HashSession(id); ok {
 		who = append(who, sessionValue(hash))
 	}
 	slices.Sort(who)
 	return slices.Compact(who), nil
+}
+
+// The parts of an e-mail address that people capitalise.
+var (
+	firstLetter = regexp.MustCompile(`^\pL`)
+	initials    = regexp.MustCompile(`(^|\PL)\pL`)
+)
+
+// capitalisations returns the common ways to write an e-mail address, or nil for another id. A row
+// is found by its alias in lower case, but the rows of earlier versions have none.
+func capitalisations(id string) (all []string) {
+	if _, isAddress := records.EmailAlias(strings.ToUpper(id)); !isAddress {
+		return nil
+	}
+	forms := func(part string) []string {
+		return []string{part, strings.ToUpper(part),
+			firstLetter.ReplaceAllStringFunc(part, strings.ToUpper),
+			initials.ReplaceAllStringFunc(part, strings.ToUpper)}
+	}
+	user, domain, _ := strings.Cut(strings.ToLower(id), "@")
+	for _, u := range forms(user) {
+		for _, d := range forms(domain) {
+			all = append(all, u+"@"+d)
+		}
+	}
+	return all
 }
 
 // placed is a column together with its position in a row. The column's values are row[from:to].

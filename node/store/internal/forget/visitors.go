@@ -71,11 +71,6 @@ func (v Visitors) of(row schemas.Row, aliases records.Aliases) iter.Seq[float64]
 	}
 }
 
-// Has reports whether a row names the given person, or is a guest's event in that person's session.
-func (v Visitors) Has(row schemas.Row, who Person) bool {
-	return Identities{visitors: v}.Has(row, Provenance{}, who)
-}
-
 // spelling returns the value of a row's customer, if the row has aliases and all of them are other
 // spellings of that customer.
 func (v Visitors) spelling(row schemas.Row, aliases records.Aliases) (float64, bool) {
@@ -86,11 +81,4 @@ func (v Visitors) spelling(row schemas.Row, aliases records.Aliases) (float64, b
 		return value, true
 	}
 	return 0, false
-}
-
-// Lacks reports whether no search can be relied on to find the row. It is like Owners.Lacks, except
-// that a session is enough to find a guest's event.
-func (v Visitors) Lacks(row schemas.Row) bool {
-	_, inSession := v.Session(row)
-	return v.owners.Lacks(row) && !(inSession && v.Guest(row))
 }

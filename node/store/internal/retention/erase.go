@@ -127,17 +127,6 @@ func (n Node) Lift(id string, earlier bool) (*Tombstone, error) {
 	return n.tombstoneOf(who), err
 }
 
-// EraseOwnerless destroys the rows that have neither a row owner nor a session, in tables that can
-// be searched.
-func (n Node) EraseOwnerless(ctx context.Context) error {
-	return n.passOwned(ctx, func(pass *table.RowPass) error {
-		visitors := forget.VisitorsOf(pass.Schema())
-		_, err := pass.DestroyRows(
-			func(row schemas.Row, _ *engine.Meta) bool { return visitors.Lacks(row) })
-		return err
-	})
-}
-
 // BlockEarlierRows stores a tombstone for everyone, which covers the times of all readable rows.
 func (n Node) BlockEarlierRows(ctx context.Context) error {
 	now, latest := n.Policy.Now().Unix(), int64(0)

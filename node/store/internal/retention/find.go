@@ -27,13 +27,9 @@ type Owned struct {
 	// Colliding lists the tables with an owner column that is hashed to so few values that
 	// different owners share a value. Such a column is not searched.
 	Colliding []string `json:"tables_with_colliding_owners,omitempty"`
-	// OwnerlessPredictions is the number of stored prediction inputs that have no row owner.
-	OwnerlessPredictions int `json:"ownerless_predictions,omitempty"`
 	// TrainerData is true if the node's external trainer may read its own data, which choir cannot
 	// search. The node sets this field.
 	TrainerData bool `json:"trainer_data,omitempty"`
-	// Nobody is true if the search was for rows that have no owner (see FindOwnerless).
-	Nobody bool `json:"nobody,omitempty"`
 	// Predictions holds, per model, the owner's predictions that are logged or cached for feedback.
 	Predictions []OwnedRows `json:"predictions"`
 	Tombstone   *Tombstone  `json:"tombstone,omitempty"` // nil if the owner was never erased
@@ -54,6 +50,7 @@ type Owned struct {
 	covered   forget.Person // who, and that customer's other spellings, sessions and records
 	latest    int64         // latest timestamp of the owner's rows
 	suspended bool
+	schemas   map[string]*schemas.Schema // of the tables that were searched, by name
 }
 
 // OwnedRelease identifies a release that was trained on an owner's rows.
@@ -82,11 +79,12 @@ type OwnedRows struct {
 	// Since is when the table first received a training or validation row of this owner. It is zero
 	// if all of the owner's rows are in the test split.
 	Since time.Time `json:"since,omitzero"`
-	// Ownerless is the number of rows in the table whose owner column is empty, such as rows stored
-	// before that column was added. Guests' events that have a session do not count.
-	Ownerless int        `json:"ownerless"`
-	Rows      []OwnedRow `json:"rows,omitempty"`  // empty after an erasure
-	Error     string     `json:"error,omitempty"` // why some or all of the table was not searched
+	// Ownerless is the number of rows that were stored before the table had its owner column, and that
+	// no file has repeated since. OwnerlessImports lists their imports. Guests' rows do not count.
+	Ownerless        int        `json:"ownerless"`
+	OwnerlessImports []string   `json:"ownerless_imports,omitempty"`
+	Rows             []OwnedRow `json:"rows,omitempty"`  // empty after an erasure
+	Error            string     `json:"error,omitempty"` // why some or all of the table was not searched
 }
 
 // OwnedRow is one row of an owner, with its values in readable form.
@@ -141,17 +139,17 @@ func (o *Owned) Err() (err error) {
 }
 
 // Gaps returns the reasons why the search may have missed rows, such as a table without an owner
-// column. Each reason is one of the names in audit.Gaps. The result does not depend on which owner
+// column. Rows and requests that never had a customer are not searched, and are no gap.
+// Each reason is one of the names in audit.Gaps. The result does not depend on which owner
 // was searched for.
 func (o *Owned) Gaps() []string {
 	ownerless := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool { return r.Ownerless > 0 })
 	found := map[string]bool{
-		audit.GapColumn:      len(o.Unowned) > 0,
-		audit.GapCollisions:  len(o.Colliding) > 0,
-		audit.GapRows:        ownerless,
-		audit.GapPredictions: o.OwnerlessPredictions > 0,
-		audit.GapTrainer:     o.TrainerData,
-		audit.GapDamage:      o.Err() != nil,
+		audit.GapColumn:     len(o.Unowned) > 0,
+		audit.GapCollisions: len(o.Colliding) > 0,
+		audit.GapRows:       ownerless,
+		audit.GapTrainer:    o.TrainerData,
+		audit.GapDamage:     o.Err() != nil,
 	}
 	return slices.DeleteFunc(audit.Gaps(), func(gap string) bool { return !found[gap] })
 }
@@ -198,6 +196,7 @@ func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, er
 
 func (n Node) searchAll(ctx context.Context, o *Owned, values bool) error {
 	o.Tables, o.Unowned, o.Predictions = []OwnedRows{}, []string{}, []OwnedRows{}
+	o.schemas = map[string]*schemas.Schema{}
 	for _, t := range n.Tables {
 		if t.Table == nil {
 			o.Tables = append(o.Tables, OwnedRows{Name: t.Name, Error: t.Err.Error()})
@@ -216,6 +215,8 @@ func (n Node) searchAll(ctx context.Context, o *Owned, values bool) error {
 		if !searchable {
 			continue
 		}
+		// If this cannot be saved, the search draws the same conclusion, or reports the damage.
+		_ = t.Table.Pass(ctx, (*table.RowPass).SettleLateOwners)
 		found := OwnedRows{Name: t.Name}
 		err := t.Table.Pass(ctx, func(pass *table.RowPass) error {
 			return o.search(pass, &found, values, n.Policy.Now().Unix())
@@ -243,7 +244,8 @@ func historyEntities(s *schemas.Schema) (names []string) {
 
 // search finds the owner's rows and logged predictions in one table.
 func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now int64) error {
-	visitors, times := forget.VisitorsOf(pass.Schema()), forget.TimesOf(pass.Schema())
+	o.schemas[found.Name] = pass.Schema()
+	times := forget.TimesOf(pass.Schema())
 	describer := found.describe(pass.Schema())
 	found.History = historyEntities(pass.Schema())
 	for _, e := range pass.Encodings() {
@@ -253,11 +255,15 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 	}
 	keys, owned := schemas.NewKeys(pass.Schema()), map[predictionlog.Key]bool{}
 	ids := forget.IdentitiesOf(pass.Schema())
+	predatesOwners, unknown := pass.PredatesOwners()
 	err := pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
-		if !o.wants(visitors, row, &found.Ownerless) && !ids.Has(row, table.ProvenanceOf(m), o.covered) {
+		if predatesOwners(b, row, m) {
+			found.addOwnerless(b.ImportID)
+		}
+		if !ids.Has(row, table.ProvenanceOf(m), o.covered) {
 			return
 		}
-		if pass.Schema().LogPredictions && keys != nil && !o.Nobody {
+		if pass.Schema().LogPredictions && keys != nil {
 			key, ok := predictionlog.KeyOf(keys, row)
 			owned[key] = ok
 		}
@@ -273,20 +279,14 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 				Waiting: m.Waiting, Values: describer.Values(row)})
 		}
 	})
-	return cmp.Or(err, o.searchLog(pass, owned, values))
+	return cmp.Or(err, unknown, o.searchLog(pass, owned, values))
 }
 
-// wants reports whether a row matches the search. In a search for a specific owner, it also
-// increments *ownerless if the row has no owner. That count does not depend on which owner is
-// searched for.
-func (o *Owned) wants(visitors forget.Visitors, row schemas.Row, ownerless *int) bool {
-	if o.Nobody {
-		return visitors.Lacks(row)
+func (r *OwnedRows) addOwnerless(importID string) {
+	r.Ownerless++
+	if !slices.Contains(r.OwnerlessImports, importID) {
+		r.OwnerlessImports = append(r.OwnerlessImports, importID)
 	}
-	if visitors.Lacks(row) {
-		*ownerless++
-	}
-	return visitors.Has(row, o.covered)
 }
 
 // describe sets the fields of r that depend only on the schema.
@@ -298,44 +298,6 @@ func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 	}
 	r.Hashed = append([]string{}, d.Hashed...)
 	return d
-}
-
-// InPredictions returns a function that searches a model's stored predictions for the owner's data.
-// Call that function with the input row of each prediction. If the row belongs to the owner, the
-// function adds it to o.Predictions.
-//
-// The function returns true if the row may reveal anything about the owner. This can include
-// another owner's row, because a history column lists ids from earlier rows. A history mixes
-// several owners' rows if it is grouped by a column other than the owner column. The history of
-// a session mixes only the rows of that session.
-func (o *Owned) InPredictions(
-	model string, schema *schemas.Schema,
-) func(id func() string, at time.Time, row schemas.Row) bool {
-	if slices.Contains(o.Skipped, schema.Name) && schemas.CustomerColumn(schema) == "" {
-		return func(func() string, time.Time, schemas.Row) bool { return false }
-	}
-	visitors := forget.VisitorsOf(schema)
-	shared := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool {
-		return r.Name == schema.Name && r.Count > 0 && forget.SharesHistoriesAcrossSessions(schema)
-	})
-	return func(id func() string, at time.Time, row schemas.Row) bool {
-		if !o.wants(visitors, row, &o.OwnerlessPredictions) {
-			session, ok := visitors.Session(row)
-			return shared || ok && o.covered.Has(session)
-		}
-		found := o.predictionsOf(model, false)
-		found.Count++
-		// A search for rows without an owner only counts them and does not list them, because there
-		// may be very many.
-		if o.Nobody {
-			return true
-		}
-		values := found.describe(schema).Values(row)
-		values[schema.Label] = nil // a prediction has no label yet
-		found.Rows = append(found.Rows,
-			OwnedRow{From: id(), Arrived: at.UTC(), Hidden: o.suspended, Values: values})
-		return true
-	}
 }
 
 func (n Node) tombstoneOf(who forget.Person) *Tombstone {
@@ -350,10 +312,4 @@ func (n Node) tombstoneOf(who forget.Person) *Tombstone {
 		stone.UntilZoneless = time.Unix(found.UntilZoneless(), 0).UTC()
 	}
 	return stone
-}
-
-// FindOwnerless counts the rows that lack an owner, in the tables that have an owner column.
-func (n Node) FindOwnerless(ctx context.Context) (*Owned, error) {
-	o := &Owned{Nobody: true}
-	return o, n.searchAll(ctx, o, false)
 }

@@ -23,6 +23,7 @@ const keyColumn, servedColumn, sharedColumn = "(key)", "(served)", "(federated)"
 func (o *Owned) searchLog(pass *table.RowPass, keys map[predictionlog.Key]bool, values bool) error {
 	log, visitors := pass.Predictions(), forget.VisitorsOf(pass.Schema())
 	times, now := forget.TimesOf(pass.Schema()), pass.Now().Unix()
+	ids := forget.IdentitiesOf(pass.Schema())
 	var failed error
 	for _, p := range log.Periods(predictionlog.ChunkPrefix) {
 		release := sync.OnceValues(func() (*schemas.Schema, error) { return log.Schema(p) })
@@ -30,8 +31,8 @@ func (o *Owned) searchLog(pass *table.RowPass, keys map[predictionlog.Key]bool, 
 			continue // such forecasts are for items, and hold nothing of a customer
 		}
 		err := log.Each(p.Prefix(), func(h *predictionlog.Header, e *predictionlog.Entry) {
-			row, _ := pass.AsRow(h, e)
-			if !o.wants(visitors, row, &o.OwnerlessPredictions) && !keys[e.Key] {
+			row, m := pass.AsRow(h, e)
+			if !ids.Has(row, table.ProvenanceOf(m), o.covered) && !keys[e.Key] {
 				return
 			}
 			found := o.predictionsOf(p.Model, true)

@@ -67,7 +67,8 @@ func (tx *Tx) Commit() error {
 	if tx.restore {
 		tx.dropReplacedPredictions()
 	}
-	err := errors.Join(tx.enforceTombstones(), tx.hideSuspended(), tx.invalidateCopies())
+	err := errors.Join(tx.enforceTombstones(), tx.hideSuspended(), tx.invalidateCopies(),
+		tx.noteLateOwners())
 	if err != nil {
 		return err
 	}

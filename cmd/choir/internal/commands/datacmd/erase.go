@@ -18,18 +18,20 @@ import (
 // eraseCommand implements `choir data erase`.
 type eraseCommand struct {
 	ownerFlags
-	Ownerless bool `xor:"who" required:"" help:"Erase all rows whose owner column is empty; --owner cannot find these rows. Events with a session are kept. Tables without an owner column are skipped."`
-	Yes       bool `help:"Perform the erasure. Without this flag, the command only shows what would be erased."`
+	Yes bool `help:"Perform the erasure. Without this flag, the command only shows what would be erased."`
 }
 
 // Help returns the detailed text for --help.
 func (eraseCommand) Help() string {
 	return `Destroys the data that choir data show lists for the customer, together with its encryption keys,
-and blocks the customer's earlier rows from later imports and restores. If the node is killed during
-the erasure, it finishes the erasure at its next start. The command warns if some rows may have been
-missed, and exits with code 1 if a table cannot be searched. Older backups still contain the rows,
-and federated models do not change. Personal models are destroyed and retrained. Tables that are
-declared with choir data schema --no-customers are skipped. See docs/how-to/retention.md.
+and blocks the customer's earlier rows from later imports and restores, even without the customer's
+id. If the node is killed during the erasure, it finishes the erasure at its next start. The command
+warns if some rows may have been missed, and exits with code 1 if a table cannot be searched. Older
+backups still contain the rows, and federated models do not change. Personal models are destroyed
+and retrained. Tables that are declared with choir data schema --no-customers are skipped.
+
+E-mail addresses match in any case. Rows without a customer are not searched, unless they belong to
+one of the customer's orders. See docs/how-to/retention.md.
 
 In an event log, --owner also erases the guest events in the customer's sessions. --session erases
 the events of one session that name no customer.
@@ -41,20 +43,14 @@ and exits with code 1.
 Example: choir data erase --owner u247 --yes`
 }
 
-// Run erases a customer's rows. With --ownerless, it erases the rows that belong to no customer
-// instead.
+// Run erases a customer's rows.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	if !c.Ownerless {
-		if err := checkOtherShops(ctx, t, c.Flag, c.id(), c.commandLine()); err != nil {
-			return fmt.Errorf("nothing was erased: %w", err)
-		}
+	if err := checkOtherShops(ctx, t, c.Flag, c.id(), c.commandLine()); err != nil {
+		return fmt.Errorf("nothing was erased: %w", err)
 	}
 	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,
 		func(h localnode.Eraser) (*store.Owned, error) {
-			switch {
-			case c.Ownerless:
-				return h.EraseOwnerless(ctx, c.Yes)
-			case c.Yes:
+			if c.Yes {
 				return h.EraseOwner(ctx, c.id())
 			}
 			return h.ShowOwner(ctx, c.id())
@@ -75,9 +71,9 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	var reasons, hints []string
 	for _, name := range o.Gaps() {
 		reasons = append(reasons, oversight.GapOf(name).Why)
-		hints = append(hints, gapHint(name, c.Node, o))
+		hints = append(hints, gapHint(name, c.Node))
 	}
-	if len(reasons) == 0 || c.Ownerless {
+	if len(reasons) == 0 {
 		return nil
 	}
 	partial := "the erasure is partial, and some of the customer's rows may remain: " +
@@ -86,7 +82,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return usererr.WithHint(errors.New(partial), hints[0])
 	}
 	// It was possible to search every table by customer id. The erasure is therefore partial only
-	// for a routine reason, such as guest customers' rows that have no id. Print a warning instead
+	// for a routine reason, such as rows from before the owner column. Print a warning instead
 	// of returning an error, so that scripts do not fail.
 	fmt.Fprintln(t.Err, "warning: "+partial)
 	return nil
@@ -106,9 +102,7 @@ func (c *eraseCommand) print(w io.Writer, node string, o *store.Owned) {
 	if c.Yes {
 		verb = "erased"
 	}
-	if c.Ownerless {
-		which = " without an owner"
-	} else if len(o.Gaps()) > 0 {
+	if len(o.Gaps()) > 0 {
 		which = ", but some data could not be searched"
 	}
 	fmt.Fprintf(w, "node %s %s %s%s\n", node, verb, format.Count(o.Count(), "row"), which)

@@ -93,15 +93,19 @@ func (f ownerFlags) printLimits(w io.Writer, o *store.Owned) {
 		fmt.Fprintln(w, "no table has a column marked session: true")
 	case f.Session != "":
 		fmt.Fprintln(w, "events that name a customer are not included; find them with --owner")
-	case sessions && !o.Nobody && o.Count() == 0 && o.Tombstone == nil:
+	case sessions && o.Count() == 0 && o.Tombstone == nil:
 		fmt.Fprintln(w, "if this id is a guest's session, use --session instead of --owner")
+	}
+	if f.Session == "" && len(o.Tables) > 0 {
+		fmt.Fprintln(w, "rows and requests without a customer are not searched, unless they belong to "+
+			"the customer's orders or sessions")
 	}
 	if len(o.Skipped) > 0 {
 		fmt.Fprintln(w, "tables skipped, because they are declared to describe no customers:",
 			strings.Join(o.Skipped, ", "))
 	}
 	for _, gap := range o.Gaps() {
-		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, f.Node, o))
+		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, f.Node))
 	}
 	if o.Tombstone != nil {
 		fmt.Fprintln(w, tombstoneText(o.Tombstone, f.noun()))
@@ -116,10 +120,7 @@ func hasSessions(o *store.Owned) bool {
 // gapHint returns the suggested fix for a gap, which is a reason why some data could not be
 // searched. If the fix ends in a command, gapHint appends --node so that the command acts on the
 // given shop.
-func gapHint(gap, shop string, o *store.Owned) string {
-	if gap == audit.GapPredictions && hasSessions(o) {
-		return oversight.SessionPredictionsFix
-	}
+func gapHint(gap, shop string) string {
 	fix := oversight.GapOf(gap).Fix
 	if shop != "" && (gap == audit.GapColumn || gap == audit.GapRows || gap == audit.GapDamage) {
 		fix += " --node " + shop
@@ -141,17 +142,12 @@ func gapText(gap string, o *store.Owned) string {
 		var lines []string
 		for _, table := range o.Tables {
 			if table.Ownerless > 0 {
-				lines = append(lines, fmt.Sprintf("table %s has %s without a customer id; a search by "+
-					"customer cannot find them (they may be feedback, or rows imported before the owner column "+
-					"was added)",
-					table.Name,
-					format.Count(table.Ownerless, "row")))
+				lines = append(lines, fmt.Sprintf("table %s has %s from before its owner column was added, "+
+					"which a search by customer cannot find; import ids: %s", table.Name,
+					format.Count(table.Ownerless, "row"), strings.Join(table.OwnerlessImports, ", ")))
 			}
 		}
 		return strings.Join(lines, "\n")
-	case audit.GapPredictions:
-		return "the node has " + format.Count(o.OwnerlessPredictions, "stored prediction") +
-			" without a customer id; a search by customer cannot find them"
 	}
 	return "the search was incomplete, because " + oversight.GapOf(gap).Why
 }

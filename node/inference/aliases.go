@@ -1,0 +1,44 @@
+package inference
+
+import (
+	"slices"
+
+	"choir.example/internal/data/records"
+	"choir.example/internal/data/schemas"
+)
+
+// A parsed row holds only the hash of a customer's e-mail address as it was written. An erasure
+// must find the address in any case, so a cached prediction keeps the aliases with its raw inputs.
+
+// emailAliases returns the aliases of the customers in a request. `columns` holds the values as the
+// client sent them.
+func emailAliases(s *schemas.Schema, in inputs, columns []schemas.Values, rows int) (all []rawInput) {
+	for k := range s.Columns {
+		c := &s.Columns[k]
+		if !c.Owner {
+			continue
+		}
+		i := slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == c.Name })
+		for n := 0; i >= 0 && n < rows; n++ {
+			id, _ := valueAt(&columns[i], n, true).(string)
+			if alias, ok := records.EmailAlias(id); ok {
+				all = append(all, rawInput{Row: n, Alias: alias})
+			}
+		}
+	}
+	return all
+}
+
+// aliasesByRow returns the aliases among a prediction's raw inputs.
+func aliasesByRow(sent []rawInput) (byRow map[int]records.Aliases) {
+	for _, v := range sent {
+		if v.Alias == 0 {
+			continue
+		}
+		if byRow == nil {
+			byRow = map[int]records.Aliases{}
+		}
+		byRow[v.Row] = byRow[v.Row].With(v.Alias)
+	}
+	return byRow
+}
