@@ -142,23 +142,32 @@ func (n *Node) startClaims(ctx context.Context) (stop func()) {
 	}
 }
 
-// serveBudget adds the handlers for BeginMove, Retire and Succeed.
-func (n *Node) serveBudget(mux *http.ServeMux) {
-	mux.HandleFunc("POST /v1/budget/move", jsonHandler(n.handleMove))
-	mux.HandleFunc("POST /v1/budget/retire", jsonHandler(func(r *http.Request) (any, error) {
+// serveBudget adds the handlers for CheckLedger, Retire and Succeed.
+func (d *dataRoutes) serveBudget(mux *http.ServeMux) {
+	handle := func(name string, f func(*Budget, *http.Request) (any, error)) {
+		mux.HandleFunc("POST /v1/budget/"+name, jsonHandler(func(r *http.Request) (any, error) {
+			b, err := d.budget()
+			if err != nil {
+				return nil, err
+			}
+			return f(b, r)
+		}))
+	}
+	handle("check", func(*Budget, *http.Request) (any, error) { return struct{}{}, nil })
+	handle("retire", func(b *Budget, r *http.Request) (any, error) {
 		var successor string
 		if err := json.NewDecoder(r.Body).Decode(&successor); err != nil {
 			return nil, err
 		}
-		return n.budget.Retire(r.Context(), successor)
-	}))
-	mux.HandleFunc("POST /v1/budget/succeed", jsonHandler(func(r *http.Request) (any, error) {
+		return b.Retire(r.Context(), successor)
+	})
+	handle("succeed", func(b *Budget, r *http.Request) (any, error) {
 		var c Claim
 		if err := json.NewDecoder(r.Body).Decode(&c); err != nil {
 			return nil, err
 		}
-		return n.budget.Succeed(r.Context(), c)
-	}))
+		return b.Succeed(r.Context(), c)
+	})
 }
 
 func callBudget[T any](ctx context.Context, c *Controller, name string, q any) (out T, err error) {
@@ -169,12 +178,21 @@ func callBudget[T any](ctx context.Context, c *Controller, name string, q any) (
 	return out, err
 }
 
-// Retire calls Budget.Retire on the running node.
+// CheckLedger returns an error if the privacy ledger cannot be opened. Backups then lack it.
+func (c *Controller) CheckLedger(ctx context.Context) error {
+	if c.stopped == nil {
+		return nil // a node cannot run without its ledger
+	}
+	_, err := callBudget[struct{}](ctx, c, "check", nil)
+	return err
+}
+
+// Retire calls Budget.Retire.
 func (c *Controller) Retire(ctx context.Context, successor string) ([]byte, error) {
 	return callBudget[[]byte](ctx, c, "retire", successor)
 }
 
-// Succeed calls Budget.Succeed on the running node.
+// Succeed calls Budget.Succeed.
 func (c *Controller) Succeed(ctx context.Context, claim Claim) (*Spent, error) {
 	return callBudget[*Spent](ctx, c, "succeed", claim)
 }

@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"time"
 
-	"choir.example/internal/data/validate"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/predict/personal"
 	"choir.example/node/inference"
@@ -51,7 +50,7 @@ func (n *Node) startControl() (*control, error) {
 		return nil, fmt.Errorf("create control socket: %w", err)
 	}
 	return &control{listener: l,
-		http: &http.Server{Handler: n.controlHandler(), ReadHeaderTimeout: 5 * time.Second}}, nil
+		http: &http.Server{Handler: n.controlHandler(true), ReadHeaderTimeout: 5 * time.Second}}, nil
 }
 
 // shortPath returns an equivalent of path that fits the 107-byte limit on socket paths. A long path
@@ -81,22 +80,28 @@ func (c *control) serve(n *Node) (stop func()) {
 	}
 }
 
-func (n *Node) controlHandler() http.Handler {
+// controlHandler returns the handler of all commands.
+func (n *Node) controlHandler(running bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status", jsonHandler(func(r *http.Request) (any, error) {
 		if r.URL.Query().Has("fresh") {
-			n.live.Hurry(r.Context())
+			if running {
+				n.live.Hurry(r.Context())
+			}
 			_, _ = n.ReviewRestore(r.Context(), false) // after an error, the alert stays
 		}
-		return n.runningStatus()
+		if running {
+			return n.runningStatus()
+		}
+		return n.Status()
 	}))
 	mux.HandleFunc("GET /v1/schema-changes", jsonHandler(n.handleSchemaChanges))
 	mux.HandleFunc("POST /v1/feedback", jsonHandler(n.handleFeedback))
 	mux.HandleFunc("POST /v1/leave", jsonHandler(n.handleLeave))
+	mux.HandleFunc("POST /v1/budget/move", jsonHandler(n.handleMove))
 	mux.HandleFunc("GET /v1/comparison", n.handleComparison)
-	n.serveData(mux)
+	n.dataRoutes().serve(mux)
 	n.serveRetention(mux)
-	n.serveBudget(mux)
 	return mux
 }
 
@@ -105,7 +110,7 @@ func (n *Node) controlHandler() http.Handler {
 // token, so never expose it on a network port.
 func (n *Node) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /v1/status", n.controlHandler())
+	mux.Handle("GET /v1/status", n.controlHandler(true))
 	if n.server != nil {
 		mux.Handle("/", n.server.Handler())
 	}
@@ -143,13 +148,15 @@ func jsonHandler(f func(*http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := f(r)
 		if err != nil {
-			errReply := inference.NewErrorReply(err)
-			errReply.BadRow = errors.As(err, new(*validate.BadRow))
-			inference.Reply(w, http.StatusUnprocessableEntity, errReply)
+			replyError(w, err)
 			return
 		}
 		inference.Reply(w, http.StatusOK, v)
 	}
+}
+
+func replyError(w http.ResponseWriter, err error) {
+	inference.Reply(w, http.StatusUnprocessableEntity, inference.NewCommandErrorReply(err))
 }
 
 // handleFeedback handles POST /v1/feedback.

@@ -7,25 +7,50 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"time"
 
 	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/unavailable"
+	"choir.example/internal/rpc/inprocess"
 	"choir.example/model/data"
 	"choir.example/node/inference"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
-// While a node is running, the commands that read or change its data go through its control socket.
+// dataRoutes handles the commands that read or change a node's data, whether the node is running or
+// stopped. It needs no Node, so that a node that cannot be opened can still be repaired.
+//
 // A request that carries a file, such as an import, has a body of one line of JSON followed by the
 // file.
+type dataRoutes struct {
+	tables *store.Tables
+	// budget opens the privacy ledger. Backups include the ledger only after a successful call.
+	budget func() (*Budget, error)
+	log    *slog.Logger
 
-// Order is a request to import a file. It has the fields of store.Source except Progress.
+	server *inference.Server // nil unless the node serves predictions
+	// beginBackup prepares the rest of the node for a backup. It is nil if only the data is open.
+	beginBackup func() (end func())
+}
+
+func (n *Node) dataRoutes() *dataRoutes {
+	return &dataRoutes{tables: n.tables, log: n.deps.Log, server: n.server,
+		budget: func() (*Budget, error) { return n.budget, nil },
+		beginBackup: func() (end func()) {
+			end = n.eraser.Delay()
+			n.recorder.Flush()
+			return end
+		}}
+}
+
+// Order is a request to import a file. Its fields are those of store.Source.
 type Order struct {
 	Name string `json:"name"` // name of the file
 	// LabelsName is the name of the label file that accompanies images in IDX (MNIST) format.
@@ -55,9 +80,6 @@ type Order struct {
 	Exports store.Exports `json:"exports,omitempty"`
 	Replace bool          `json:"replace,omitempty"`
 
-	// Overlap selects what happens if the file repeats rows of an earlier import and has no key
-	// column. If Overlap is empty, the node's policy decides.
-	Overlap store.Overlap `json:"overlap,omitempty"`
 	// Unrelated is true if the file is not in the format of the table's usual files. The import
 	// then neither uses nor changes the format options that the table has saved.
 	Unrelated bool `json:"unrelated,omitempty"`
@@ -65,45 +87,48 @@ type Order struct {
 
 func (o Order) source() store.Source {
 	return store.Source{Name: o.Name, Labels: o.LabelsName, Part: o.Part, Shares: o.Shares,
-		Format: o.Format, Overlap: o.Overlap, Unrelated: o.Unrelated,
+		Format: o.Format, Unrelated: o.Unrelated,
 		CSV: o.CSV, Positive: o.Positive, Size: o.Size,
 		System: o.System, Exports: o.Exports, Replace: o.Replace}
 }
 
-// serveData adds the handlers for data commands under two paths, /v1/data/ and /v1/table/. Requests
+// serve adds the handlers for data commands under two paths, /v1/data/ and /v1/table/. Requests
 // that name a table use /v1/table/, so that nodes with an older version of choir reject them. Under
 // /v1/data/, those nodes would silently ignore the table name.
-func (n *Node) serveData(mux *http.ServeMux) {
+func (d *dataRoutes) serve(mux *http.ServeMux) {
 	for _, at := range []string{" /v1/data/", " /v1/table/"} {
-		mux.HandleFunc("GET"+at+"schema", jsonHandler(n.handleGetSchema))
-		mux.HandleFunc("GET"+at+"schema-to-share", jsonHandler(n.handleGetSchemaToShare))
-		mux.HandleFunc("GET"+at+"declared-schema", jsonHandler(n.handleGetDeclaredSchema))
-		mux.HandleFunc("POST"+at+"schema", jsonHandler(n.handleSetSchema))
-		mux.HandleFunc("POST"+at+"dialect", jsonHandler(n.handleSetDialect))
-		mux.HandleFunc("GET"+at+"list", jsonHandler(n.handleListImports))
-		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.handleDeleteImport))
-		mux.HandleFunc("POST"+at+"import", jsonHandler(n.handleImport))
-		mux.HandleFunc("POST"+at+"refusal", jsonHandler(n.handleRefusal))
-		mux.HandleFunc("POST"+at+"dry-run", jsonHandler(n.handleDryRun))
-		mux.HandleFunc("POST"+at+"import-filtered", jsonHandler(n.handleImport))
-		mux.HandleFunc("POST"+at+"dry-run-filtered", jsonHandler(n.handleDryRun))
-		mux.HandleFunc("POST"+at+"backup", n.handleBackup)
-		mux.HandleFunc("POST"+at+"backup-sound", n.handleBackup)
-		mux.HandleFunc("POST"+at+"repair", jsonHandler(n.handleRepair))
-		mux.HandleFunc("POST"+at+"restore", jsonHandler(n.handleRestore))
-		mux.HandleFunc("POST"+at+"complete", jsonHandler(n.handleComplete))
-		mux.HandleFunc("POST"+at+"unavailable", jsonHandler(n.handleUnavailable))
-		mux.HandleFunc("POST"+at+"drop", jsonHandler(n.handleDropTable))
+		mux.HandleFunc("GET"+at+"schema", jsonHandler(d.handleGetSchema))
+		mux.HandleFunc("GET"+at+"schema-to-share", jsonHandler(d.handleGetSchemaToShare))
+		mux.HandleFunc("GET"+at+"declared-schema", jsonHandler(d.handleGetDeclaredSchema))
+		mux.HandleFunc("POST"+at+"schema", jsonHandler(d.handleSetSchema))
+		mux.HandleFunc("POST"+at+"dialect", jsonHandler(d.handleSetDialect))
+		mux.HandleFunc("GET"+at+"list", jsonHandler(d.handleListImports))
+		mux.HandleFunc("POST"+at+"delete", jsonHandler(d.handleDeleteImport))
+		mux.HandleFunc("POST"+at+"import", jsonHandler(d.handleImport))
+		mux.HandleFunc("POST"+at+"refusal", jsonHandler(d.handleRefusal))
+		mux.HandleFunc("POST"+at+"dry-run", jsonHandler(d.handleDryRun))
+		mux.HandleFunc("POST"+at+"import-filtered", jsonHandler(d.handleImport))
+		mux.HandleFunc("POST"+at+"dry-run-filtered", jsonHandler(d.handleDryRun))
+		mux.HandleFunc("POST"+at+"import-declared", jsonHandler(d.handleImport))
+		mux.HandleFunc("POST"+at+"dry-run-declared", jsonHandler(d.handleDryRun))
+		mux.HandleFunc("POST"+at+"backup", d.handleBackup)
+		mux.HandleFunc("POST"+at+"backup-sound", d.handleBackup)
+		mux.HandleFunc("POST"+at+"repair", jsonHandler(d.handleRepair))
+		mux.HandleFunc("POST"+at+"restore", jsonHandler(d.handleRestore))
+		mux.HandleFunc("POST"+at+"complete", jsonHandler(d.handleComplete))
+		mux.HandleFunc("POST"+at+"unavailable", jsonHandler(d.handleUnavailable))
+		mux.HandleFunc("POST"+at+"drop", jsonHandler(d.handleDropTable))
 	}
 	mux.HandleFunc("GET /v1/data/tables",
-		jsonHandler(func(*http.Request) (any, error) { return n.tables.List(), nil }))
+		jsonHandler(func(*http.Request) (any, error) { return d.tables.List(), nil }))
+	d.serveBudget(mux)
 }
 
 // tableOf returns the table name in a request. An empty name means the node's only table.
 func tableOf(r *http.Request) string { return r.URL.Query().Get("table") }
 
-func (n *Node) handleGetSchema(r *http.Request) (any, error) {
-	table, err := n.tables.Find(tableOf(r))
+func (d *dataRoutes) handleGetSchema(r *http.Request) (any, error) {
+	table, err := d.tables.Find(tableOf(r))
 	if errors.Is(err, store.ErrNoSchema) {
 		return nil, nil
 	} else if err != nil {
@@ -112,24 +137,24 @@ func (n *Node) handleGetSchema(r *http.Request) (any, error) {
 	return table.Schema(), nil
 }
 
-func (n *Node) handleGetSchemaToShare(r *http.Request) (any, error) {
-	table, err := n.tables.Find(tableOf(r))
+func (d *dataRoutes) handleGetSchemaToShare(r *http.Request) (any, error) {
+	table, err := d.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
 	}
 	return table.SchemaToShare()
 }
 
-func (n *Node) handleGetDeclaredSchema(r *http.Request) (any, error) {
-	table, err := n.tables.Find(tableOf(r))
+func (d *dataRoutes) handleGetDeclaredSchema(r *http.Request) (any, error) {
+	table, err := d.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
 	}
 	return table.DeclaredSchema(), nil
 }
 
-func (n *Node) handleUnavailable(r *http.Request) (any, error) {
-	table, err := n.tables.Find(tableOf(r))
+func (d *dataRoutes) handleUnavailable(r *http.Request) (any, error) {
+	table, err := d.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
 	}
@@ -149,28 +174,28 @@ func readSchema(r io.Reader) (*schemas.Schema, error) {
 	return schemas.ParseSchema(b)
 }
 
-func (n *Node) handleSetSchema(r *http.Request) (any, error) {
+func (d *dataRoutes) handleSetSchema(r *http.Request) (any, error) {
 	schema, err := readSchema(r.Body)
 	if err == nil {
-		_, err = n.tables.SetSchema(tableOf(r), schema)
+		_, err = d.tables.SetSchema(tableOf(r), schema)
 	}
 	return struct{}{}, err
 }
 
-func (n *Node) handleSetDialect(r *http.Request) (any, error) {
+func (d *dataRoutes) handleSetDialect(r *http.Request) (any, error) {
 	var dialect dialects.Dialect
 	if err := json.NewDecoder(io.LimitReader(r.Body, inference.MaxBody)).Decode(&dialect); err != nil {
 		return nil, err
 	}
-	table, err := n.tables.Find(tableOf(r))
+	table, err := d.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
 	}
 	return struct{}{}, table.SetDialect(r.Context(), dialect)
 }
 
-func (n *Node) handleListImports(r *http.Request) (any, error) {
-	table, err := n.tables.Find(tableOf(r))
+func (d *dataRoutes) handleListImports(r *http.Request) (any, error) {
+	table, err := d.tables.Find(tableOf(r))
 	if errors.Is(err, store.ErrNoSchema) {
 		return []store.Import{}, nil
 	} else if err != nil {
@@ -179,46 +204,46 @@ func (n *Node) handleListImports(r *http.Request) (any, error) {
 	return table.List(), nil
 }
 
-func (n *Node) handleDeleteImport(r *http.Request) (any, error) {
-	table, err := n.tables.Find(tableOf(r))
+func (d *dataRoutes) handleDeleteImport(r *http.Request) (any, error) {
+	table, err := d.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
 	}
 	id := r.URL.Query().Get("id")
-	if n.server == nil {
+	if d.server == nil {
 		return table.Delete(id)
 	}
-	return n.server.DeleteImportOf(table, id)
+	return d.server.DeleteImportOf(table, id)
 }
 
-func (n *Node) handleComplete(r *http.Request) (any, error) {
+func (d *dataRoutes) handleComplete(r *http.Request) (any, error) {
 	until, err := time.Parse(time.RFC3339, r.URL.Query().Get("until"))
 	if err != nil {
 		return nil, err
 	}
-	table, err := n.tables.Find(tableOf(r))
+	table, err := d.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
 	}
 	return table.Complete(r.Context(), until)
 }
 
-func (n *Node) handleDropTable(r *http.Request) (any, error) {
+func (d *dataRoutes) handleDropTable(r *http.Request) (any, error) {
 	if r.URL.Query().Has("empty") {
-		return n.tables.DropEmpty(r.Context(), tableOf(r))
+		return d.tables.DropEmpty(r.Context(), tableOf(r))
 	}
-	if n.server == nil {
-		return n.tables.Drop(tableOf(r))
+	if d.server == nil {
+		return d.tables.Drop(tableOf(r))
 	}
-	return n.server.DropTable(tableOf(r))
+	return d.server.DropTable(tableOf(r))
 }
 
-func (n *Node) handleRepair(r *http.Request) (any, error) {
+func (d *dataRoutes) handleRepair(r *http.Request) (any, error) {
 	dryRun := r.URL.Query().Has("dry-run")
-	all, err := n.tables.Repair(r.Context(), tableOf(r), dryRun)
+	all, err := d.tables.Repair(r.Context(), tableOf(r), dryRun)
 	for _, one := range all {
 		if !dryRun && !one.Sound() && one.Failed == "" {
-			n.deps.Log.Warn("table repaired", "table", one.Table, "lost", one.Lost, "mended", one.Mended)
+			d.log.Warn("table repaired", "table", one.Table, "lost", one.Lost, "mended", one.Mended)
 		}
 	}
 	return all, err
@@ -227,32 +252,36 @@ func (n *Node) handleRepair(r *http.Request) (any, error) {
 // decodeOrder decodes the first line of the request body as JSON into `what`. It returns a reader
 // for the rest of the body, which is the uploaded file.
 //
-// The client does not read the reply until it has sent the whole file. Callers must therefore call
-// the returned `drain` function, even if they reject the file.
-func decodeOrder(r *http.Request, what any) (file *bufio.Reader, drain func(), err error) {
-	file = bufio.NewReaderSize(r.Body, 64<<10)
-	line, err := file.ReadSlice('\n')
+// A client on the socket does not read the reply until it has sent the whole file. Callers must
+// therefore call the returned `drain` function, even if they reject the file.
+func decodeOrder(r *http.Request, what any) (file io.Reader, drain func(), err error) {
+	head := bufio.NewReaderSize(io.LimitReader(r.Body, inference.MaxBody), 64<<10)
+	line, err := head.ReadBytes('\n')
 	if err == nil {
 		err = json.Unmarshal(line, what)
 	}
 	if err != nil {
 		err = fmt.Errorf("read the request: %w", err)
 	}
-	return file, func() { _, _ = io.Copy(io.Discard, file) }, err
+	drain = func() {
+		if !inprocess.Carries(r) {
+			_, _ = io.Copy(io.Discard, r.Body)
+		}
+	}
+	return io.MultiReader(io.LimitReader(head, int64(head.Buffered())), r.Body), drain, err
 }
 
-func (n *Node) handleImport(r *http.Request) (any, error) {
+func (d *dataRoutes) handleImport(r *http.Request) (any, error) {
 	var o Order
 	file, drain, err := decodeOrder(r, &o)
 	defer drain()
 	if err != nil {
 		return nil, err
 	}
-	table, err := n.tables.Find(tableOf(r))
+	table, err := d.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
 	}
-	o.Overlap = n.cfg.Policy.Overlap(o.Overlap)
 	if o.Labels > 0 {
 		labels, err := readLabels(io.LimitReader(file, o.Labels))
 		if err != nil {
@@ -260,18 +289,28 @@ func (n *Node) handleImport(r *http.Request) (any, error) {
 		}
 		return table.ImportIDX(r.Context(), file, bytes.NewReader(labels), o.source())
 	}
-	if n.server == nil {
+	if d.server == nil {
 		return table.Import(r.Context(), file, o.source())
 	}
 	var done store.Imported
-	err = n.server.Import(table, func() (err error) {
+	err = d.server.Import(table, func() (err error) {
 		done, err = table.Import(r.Context(), file, o.source())
 		return err
 	})
 	return done, err
 }
 
-func (n *Node) handleDryRun(r *http.Request) (any, error) {
+// handleRefusal records a rejected file in the table's import log. An import command sends this
+// request when the command itself rejects a file, so that the file never reaches the node.
+func (d *dataRoutes) handleRefusal(r *http.Request) (any, error) {
+	table, err := d.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
+	return struct{}{}, table.NoteRefusal(r.Context(), importlog.Kind(r.URL.Query().Get("kind")))
+}
+
+func (d *dataRoutes) handleDryRun(r *http.Request) (any, error) {
 	var o Order
 	file, drain, err := decodeOrder(r, &o)
 	defer drain()
@@ -292,8 +331,7 @@ func (n *Node) handleDryRun(r *http.Request) (any, error) {
 		}
 		labels = bytes.NewReader(b)
 	}
-	o.Overlap = n.cfg.Policy.Overlap(o.Overlap)
-	return n.tables.DryRun(r.Context(), tableOf(r), schema, file, labels, o.source())
+	return d.tables.DryRun(r.Context(), tableOf(r), schema, file, labels, o.source())
 }
 
 // maxLabelFileBytes is the maximum size of the label file for images in IDX (MNIST) format. The
@@ -313,33 +351,34 @@ func readLabels(r io.Reader) ([]byte, error) {
 // are damaged. Each value is a JSON-encoded store.Loss.
 const lossesHeader = "Choir-Lacks"
 
-func (n *Node) handleBackup(w http.ResponseWriter, r *http.Request) {
+func (d *dataRoutes) handleBackup(w http.ResponseWriter, r *http.Request) {
 	var lock seal.Lock
 	_, _, err := decodeOrder(r, &lock)
 	if err != nil {
-		inference.ReplyError(w, http.StatusUnprocessableEntity, err)
+		replyError(w, err)
 		return
 	}
-	defer n.eraser.Delay()()
-	n.recorder.Flush()
+	_, _ = d.budget() // the rows are worth a backup without the ledger; see Controller.CheckLedger
+	if d.beginBackup != nil {
+		defer d.beginBackup()()
+	}
 	out := &trackingWriter{w: w}
 	if strings.HasSuffix(r.URL.Path, "-sound") {
-		err = n.tables.BackupSound(r.Context(), tableOf(r), out, lock, func(l store.Loss) {
+		err = d.tables.BackupSound(r.Context(), tableOf(r), out, lock, func(l store.Loss) {
 			loss, _ := json.Marshal(l) // cannot fail for strings and numbers
 			w.Header().Add(lossesHeader, string(loss))
 		})
 	} else {
-		err = n.tables.Backup(r.Context(), tableOf(r), out, lock)
+		err = d.tables.Backup(r.Context(), tableOf(r), out, lock)
 	}
 	if err != nil {
 		if out.wrote {
-			n.deps.Log.Error("backup was interrupted", "error", err)
+			d.log.Error("backup was interrupted", "error", err)
 			// Part of the backup has already been sent, so it is too late for an error status.
-			// Abort the response, so that the client does not mistake the backup for a complete
-			// one.
-			panic(http.ErrAbortHandler)
+			inprocess.Abort(w, err)
+			return
 		}
-		inference.ReplyError(w, http.StatusUnprocessableEntity, err)
+		replyError(w, err)
 	}
 }
 
@@ -354,7 +393,7 @@ func (b *trackingWriter) Write(p []byte) (int, error) {
 	return b.w.Write(p)
 }
 
-func (n *Node) handleRestore(r *http.Request) (any, error) {
+func (d *dataRoutes) handleRestore(r *http.Request) (any, error) {
 	var o struct {
 		Unlock seal.Unlock
 		Size   int64
@@ -364,5 +403,10 @@ func (n *Node) handleRestore(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.budget.Restore(r.Context(), tableOf(r), file, o.Unlock)
+	b, err := d.budget()
+	if err != nil {
+		return nil, err
+	}
+	imports, err := b.Restore(r.Context(), tableOf(r), file, o.Unlock)
+	return imports, err
 }

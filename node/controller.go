@@ -25,27 +25,46 @@ var ErrNotRunning = errors.New("no node is running in this directory")
 var errOlderNode = errors.New("the node is running an older version of choir; restart it with " +
 	"this version")
 
-// Controller sends commands to a running node.
+var errConnect = errors.New("connect to the node")
+
+// errNodeStopped means that a node closed the connection before it replied.
+var errNodeStopped = errors.New("the node stopped before it replied")
+
+// Controller sends commands to a node. [Control] returns one for a running node. [OpenData] and
+// [OpenStopped] return one for a stopped node, which runs the same handlers in this process.
 type Controller struct {
 	dir  string
 	http *http.Client
 	// table is the name of the table that data commands apply to. If it is empty, they apply to the
 	// node's only table.
 	table string
+	// stopped holds the files of a stopped node. It is nil if the node is running.
+	stopped io.Closer
 }
 
 // Control connects to the node that is running in a directory. If there is none, it returns
-// ErrNotRunning, and the caller can open the store directly.
+// ErrNotRunning.
 func Control(ctx context.Context, dir string) (*Controller, error) {
 	c := &Controller{dir: dir}
 	c.http = &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dial(ctx) },
+
+		ExpectContinueTimeout: probeTimeout,
 	}}
 	conn, err := c.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return c, conn.Close()
+}
+
+// Close closes the files of a stopped node, or the connections to a running one.
+func (c *Controller) Close() error {
+	if c.stopped != nil {
+		return c.stopped.Close()
+	}
+	c.http.CloseIdleConnections()
+	return nil
 }
 
 // dial connects to the control socket. It returns ErrNotRunning if the socket is missing or refuses
@@ -67,7 +86,7 @@ func (c *Controller) dial(ctx context.Context) (net.Conn, error) {
 	if errors.Is(err, os.ErrNotExist) || errors.Is(missing, os.ErrNotExist) || sockets.IsRefused(err) {
 		return nil, fmt.Errorf("%s: %w", c.dir, ErrNotRunning)
 	}
-	return nil, fmt.Errorf("connect to the node in %s: %w", c.dir, err)
+	return nil, fmt.Errorf("%w in %s: %w", errConnect, c.dir, err)
 }
 
 // probeTimeout is how long a node may take to answer a request that needs no work.
@@ -77,6 +96,9 @@ const probeTimeout = 20 * time.Second
 // system still accepts connections. Commands have no timeout of their own, because an import can
 // take hours. Every version's HTTP server answers "OPTIONS *" without calling a handler.
 func (c *Controller) checkResponds(ctx context.Context) error {
+	if c.stopped != nil {
+		return nil
+	}
 	limited, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(limited, http.MethodOptions, "http://node", nil)
@@ -117,9 +139,15 @@ func (c *Controller) send(
 	if err != nil {
 		return nil, err
 	}
+	if body != nil && req.GetBody == nil {
+		// Send a file only once a handler reads it. A node that lacks the route would otherwise close
+		// the connection during the upload, and its reply could be lost.
+		req.Header.Set("Expect", "100-continue")
+		req.Body = io.NopCloser(fileReader{body})
+	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("send request to the node in %s: %w", c.dir, err)
+		return nil, c.sendError(ctx, err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp, nil
@@ -133,7 +161,31 @@ func (c *Controller) send(
 		}
 		return nil, fmt.Errorf("the node in %s responded with %s", c.dir, resp.Status)
 	}
+	if ctx.Err() != nil {
+		return nil, usererr.WithKind(errReply.Err(), ctx.Err())
+	}
 	return nil, errReply.Err()
+}
+
+// fileReader marks the errors of a file that is being sent, to tell them from those of the socket.
+type fileReader struct{ io.Reader }
+
+var errFile = errors.New("cannot read the file")
+
+func (f fileReader) Read(b []byte) (int, error) {
+	n, err := f.Reader.Read(b)
+	if err != nil && err != io.EOF {
+		err = usererr.WithKind(err, errFile)
+	}
+	return n, err
+}
+
+// sendError explains why a request got no response.
+func (c *Controller) sendError(ctx context.Context, err error) error {
+	if ctx.Err() != nil || errors.Is(err, errConnect) || errors.Is(err, errFile) {
+		return fmt.Errorf("send request to the node in %s: %w", c.dir, err)
+	}
+	return fmt.Errorf("%s: %w", c.dir, errNodeStopped)
 }
 
 // Status returns the node's status.

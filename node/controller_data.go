@@ -175,23 +175,31 @@ func (c *Controller) DryRun(
 
 func orderOf(src store.Source) Order {
 	return Order{Name: src.Name, LabelsName: src.Labels, Part: src.Part, Shares: src.Shares,
-		Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size, Overlap: src.Overlap,
+		Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size,
 		Unrelated: src.Unrelated, System: src.System, Exports: src.Exports, Replace: src.Replace}
 }
 
 func (c *Controller) transfer(
 	ctx context.Context, command string, o Order, file io.Reader,
 ) (out store.Imported, err error) {
-	// A node that runs an older version would ignore the row filter and import every row. Filtered
-	// imports therefore use a separate URL, which such a node rejects.
-	if o.CSV.Filter != nil {
+	// A node that runs an older version would silently ignore these options. They therefore have
+	// their own URLs, which such a node rejects.
+	switch {
+	case o.System != "" || o.Exports != "" || o.Replace:
+		command += "-declared"
+	case o.CSV.Filter != nil:
 		command += "-filtered"
 	}
 	body, err := encodeOrder(o, file)
 	if err != nil {
 		return out, err
 	}
-	return out, c.call(ctx, http.MethodPost, c.path(command), body, &out)
+	err = c.call(ctx, http.MethodPost, c.path(command), body, &out)
+	if errors.Is(err, errNodeStopped) {
+		err = usererr.WithHint(err, "run the same command again, whether or not the node is running; "+
+			"an import stores all of a file or nothing, and never the same file twice")
+	}
+	return out, err
 }
 
 // Backup writes a backup of the store to w. See Store.Backup.
@@ -222,16 +230,17 @@ func (c *Controller) backup(
 		return nil, err
 	}
 	resp, err := c.send(ctx, http.MethodPost, c.path(command), body)
-	if errors.Is(err, io.EOF) { // the node aborted the response before sending any bytes
+	if errors.Is(err, errNodeStopped) { // the node aborted the response before sending any bytes
 		return nil, c.backupStopped(ctx, err)
 	} else if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	if _, err := io.Copy(w, resp.Body); err != nil {
+	_, err = io.Copy(w, fileReader{resp.Body})
+	if errors.Is(err, errFile) && c.stopped == nil { // the socket does not carry the cause
 		return nil, c.backupStopped(ctx, err)
 	}
-	return resp.Header, nil
+	return resp.Header, err
 }
 
 // backupStopped returns the error for an interrupted backup. A damaged table is a possible cause,
@@ -239,9 +248,9 @@ func (c *Controller) backup(
 // message.
 func (c *Controller) backupStopped(ctx context.Context, err error) error {
 	stopped := errors.New("the backup was interrupted")
-	// Add the underlying error to the message, unless it is an EOF error. An EOF would only repeat
-	// that the backup was interrupted.
-	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+	// Add the underlying error to the message, unless it would only repeat that the backup was
+	// interrupted.
+	if !errors.Is(err, errNodeStopped) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		stopped = fmt.Errorf("%w (%w)", stopped, err)
 	}
 	// If the tables cannot be listed, the function falls back to a general error that refers the

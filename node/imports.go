@@ -1,11 +1,9 @@
 package node
 
 import (
-	"net/http"
 	"slices"
 	"time"
 
-	"choir.example/internal/data/importlog"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -57,14 +55,4 @@ func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 		})
 	}
 	return all
-}
-
-// handleRefusal records a rejected file in the table's import log. An import command sends this
-// request when the command itself rejects a file, so that the file never reaches the node.
-func (n *Node) handleRefusal(r *http.Request) (any, error) {
-	table, err := n.tables.Find(tableOf(r))
-	if err != nil {
-		return nil, err
-	}
-	return struct{}{}, table.NoteRefusal(r.Context(), importlog.Kind(r.URL.Query().Get("kind")))
 }

@@ -96,7 +96,7 @@ func (n *Node) handleLeave(r *http.Request) (any, error) {
 	return struct{}{}, n.Leave(r.Context(), how)
 }
 
-// Leave calls Node.Leave on the running node.
+// Leave calls Node.Leave.
 func (c *Controller) Leave(ctx context.Context, how Leaving) error {
 	body, err := encodeOrder(how, http.NoBody)
 	if err != nil {

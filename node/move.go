@@ -145,9 +145,8 @@ var errNotMoving = errors.New("the node has not started to move")
 
 // openForMove opens a node that must not run. It opens no ports and no trainer.
 func openForMove(cfg Config, deps Deps) (*Node, error) {
-	cfg.HTTP, cfg.GRPC, cfg.Health, cfg.Metrics = "", "", "", DefaultConfig().Metrics
 	deps.Listener, deps.Trainer = nil, TrainerConfig{}
-	return newNode(cfg, deps)
+	return newNode(cfg.withoutPorts(), deps)
 }
 
 // handleMove handles POST /v1/budget/move.
@@ -159,7 +158,7 @@ func (n *Node) handleMove(r *http.Request) (any, error) {
 	return struct{}{}, n.BeginMove(r.Context(), m)
 }
 
-// BeginMove calls Node.BeginMove on the running node.
+// BeginMove calls Node.BeginMove.
 func (c *Controller) BeginMove(ctx context.Context, m Move) error {
 	_, err := callBudget[struct{}](ctx, c, "move", m)
 	return err

@@ -2,6 +2,7 @@ package node
 
 import (
 	"crypto/sha256"
+	"log/slog"
 	"path/filepath"
 	"time"
 
@@ -42,10 +43,9 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 	if err != nil {
 		return err
 	}
-	if n.tables, err = store.OpenTablesLogged(n.cfg.Dir, dataKey, n.deps.Log); err != nil {
+	if n.tables, err = openTables(n.cfg, dataKey, n.deps.Log); err != nil {
 		return err
 	}
-	n.tables.IgnoreSplitBy(n.cfg.Device)
 	if err := erasure.FinishWipe(n.cfg.Dir, dataKey, n.tables, n.deps.Log); err != nil {
 		return err
 	}
@@ -75,6 +75,17 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 		return err
 	}
 	return n.openMonitoring()
+}
+
+// openTables opens a node's tables, and applies the node's rules for imports.
+func openTables(cfg Config, dataKey *seal.Box, log *slog.Logger) (*store.Tables, error) {
+	tables, err := store.OpenTablesLogged(cfg.Dir, dataKey, log)
+	if err != nil {
+		return nil, err
+	}
+	tables.IgnoreSplitBy(cfg.Device)
+	tables.SetOnlyEqualOverlaps(cfg.rules().ProtectsRows())
+	return tables, nil
 }
 
 // openClient creates the client for calls to the coordinators. It first replaces deps.Now with a

@@ -31,7 +31,7 @@ func (n *Node) restoreReviewer() restores.Reviewer {
 		Changes: n.SchemaChanges, TrainerData: n.eraser.TrainerData}
 }
 
-// ReviewRestore calls Node.ReviewRestore on the running node.
+// ReviewRestore calls Node.ReviewRestore.
 func (c *Controller) ReviewRestore(ctx context.Context, confirm bool) (*RestoreReport, error) {
 	return callErasure[*RestoreReport](ctx, c, "review-restore", erasureRequest{Confirm: confirm})
 }

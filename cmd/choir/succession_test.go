@@ -2,9 +2,10 @@ package main
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -12,10 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -302,10 +302,12 @@ func TestBackupWithoutALedgerCountsAsSpent(t *testing.T) {
 		m.train(2, "", shops(n1), n1)
 		var old bytes.Buffer
 		n1.stop()
-		h, done, err := localnode.Flag{Config: m.path("n1.yaml")}.OpenData(m.t.Context(), &cli.Terminal{Err: io.Discard})
+		key, err := seal.OpenKeys(m.path("n1/keys"), rand.Reader)
 		m.must(err)
-		m.must(h.Backup(m.t.Context(), &old, seal.Lock{Passphrase: "many voices, one song", Work: 1}))
-		m.must(done())
+		tables, err := store.OpenTables(m.path("n1"), key)
+		m.must(err)
+		lock := seal.Lock{Passphrase: "many voices, one song", Work: 1}
+		m.must(errors.Join(tables.Backup(m.t.Context(), "", &old, lock), tables.Close()))
 		m.write("old", "%s", &old)
 		n2 := m.machine("n2")
 		m.on(n2, true, "--trust-log --from NAME", "data restore ./old")

@@ -3,6 +3,7 @@ package inference
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
@@ -24,6 +25,10 @@ type ErrorReply struct {
 	// `Strict` is true if the rows were rejected only because the table's schema lacks the setting
 	// `grow: true`.
 	Strict bool `json:"strict,omitempty"`
+
+	// The remaining fields are set only by NewCommandErrorReply.
+	Reasons []string `json:"reasons,omitempty"` // all codes that apply, including Reason
+	Hint    string   `json:"hint,omitempty"`    // advice for the node owner
 }
 
 // namedErrors lists the values of ErrorReply.Reason, each with the sentinel error that it
@@ -83,12 +88,28 @@ func NewErrorReply(err error) ErrorReply {
 	return e
 }
 
+// NewCommandErrorReply is like NewErrorReply, for the node owner's commands. It keeps everything by
+// which a command chooses its advice.
+func NewCommandErrorReply(err error) ErrorReply {
+	e := NewErrorReply(err)
+	e.BadRow = errors.As(err, new(*validate.BadRow))
+	for _, r := range namedErrors {
+		if errors.Is(err, r.err) {
+			e.Reasons = append(e.Reasons, r.name)
+		}
+	}
+	if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
+		e.Hint = hinted.Hint
+	}
+	return e
+}
+
 // Err converts the reply back to an error. The result matches the same sentinel error as the node's
 // original error.
 func (e ErrorReply) Err() error {
 	err, name := errors.New(e.Error), cmp.Or(e.Reason, string(reasons.DecodeReply(e.Error)))
 	for _, r := range namedErrors {
-		if r.name == name {
+		if r.name == name || slices.Contains(e.Reasons, r.name) {
 			err = usererr.WithKind(err, r.err)
 		}
 	}
@@ -97,6 +118,9 @@ func (e ErrorReply) Err() error {
 	}
 	if e.BadRow {
 		err = &validate.BadRow{Err: err}
+	}
+	if e.Hint != "" {
+		err = usererr.WithHint(err, e.Hint)
 	}
 	return err
 }

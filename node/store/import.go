@@ -45,7 +45,7 @@ func (s *Store) SetSchema(schema *schemas.Schema) error { return s.importer.SetS
 // If the schema has Grow set, the same commit extends it with the new categories and ranges of the
 // stored rows.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
-	return s.importer.Import(ctx, r, src)
+	return s.importer.Import(ctx, r, s.tables.restrict(src))
 }
 
 // ImportIDX adds images and labels in the IDX format used by MNIST. The pixels are stored in
@@ -53,7 +53,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, 
 func (s *Store) ImportIDX(
 	ctx context.Context, images, labels io.Reader, src Source,
 ) (done Imported, err error) {
-	return s.importer.ImportIDX(ctx, images, labels, src)
+	return s.importer.ImportIDX(ctx, images, labels, s.tables.restrict(src))
 }
 
 // Append atomically adds a batch of streamed rows. The rows are durable when it returns. All
@@ -72,7 +72,7 @@ func (s *Store) ImportIDX(
 func (s *Store) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
-	return s.importer.Append(ctx, r, src, token)
+	return s.importer.Append(ctx, r, s.tables.restrict(src), token)
 }
 
 // AddExample stores the true outcome of a prediction as a row of the feedback import, whose id is
@@ -146,7 +146,7 @@ func (t *Tables) DryRun(
 	ctx context.Context, name string, schema *schemas.Schema, file, labels io.Reader, src Source,
 ) (done Imported, err error) {
 	load := func(s *Store, schema *schemas.Schema) (err error) {
-		done, err = s.importer.DryRun(ctx, schema, file, labels, src)
+		done, err = s.importer.DryRun(ctx, schema, file, labels, t.restrict(src))
 		return err
 	}
 	var s *Store

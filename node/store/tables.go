@@ -52,6 +52,8 @@ type Tables struct {
 	ledger   Ledger
 	receipts func() []byte // nil until SetReceipts is called
 
+	onlyEqualOverlaps bool // see SetOnlyEqualOverlaps
+
 	mu sync.Mutex // held while creating, dropping or restoring tables, and during erasure
 
 	// sweeping is locked while Expire removes rows that are past their retention period.
@@ -289,6 +291,16 @@ func (t *Tables) Ready() (err error) {
 		}
 	}
 	return err
+}
+
+// SetOnlyEqualOverlaps sets Source.OnlyEqualOverlaps for all imports, whoever starts them. Call it
+// before the first import.
+func (t *Tables) SetOnlyEqualOverlaps(only bool) { t.onlyEqualOverlaps = only }
+
+// restrict applies the node's rules to a source. t may be nil.
+func (t *Tables) restrict(src Source) Source {
+	src.OnlyEqualOverlaps = src.OnlyEqualOverlaps || t != nil && t.onlyEqualOverlaps
+	return src
 }
 
 // Changes returns a channel that is signalled when a table is changed, created or dropped. The

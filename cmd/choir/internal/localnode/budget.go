@@ -11,33 +11,25 @@ import (
 	"choir.example/node"
 )
 
-// Budget gives access to the privacy budget of a running or stopped node. The methods match those
-// of node.Budget.
-type Budget interface {
-	Retire(ctx context.Context, successor string) ([]byte, error)
-	Succeed(ctx context.Context, c node.Claim) (*node.Spent, error)
-}
-
-// WithBudget calls f with the node's privacy budget.
+// WithBudget calls f with a controller for the node's privacy budget.
 func (n Flag) WithBudget(
-	ctx context.Context, t *cli.Terminal, f func(Budget) error,
+	ctx context.Context, t *cli.Terminal, f func(*node.Controller) error,
 ) (err error) {
 	h, done, err := n.OpenData(ctx, t)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	b, err := h.Budget()
-	if err != nil {
+	if err := h.CheckLedger(ctx); err != nil {
 		return err
 	}
-	return f(b)
+	return f(h)
 }
 
 // Retire asks for confirmation, permanently withdraws the node from private jobs, and returns its
 // final privacy ledger.
 func Retire(
-	ctx context.Context, t *cli.Terminal, b Budget, successor string, yes bool,
+	ctx context.Context, t *cli.Terminal, b *node.Controller, successor string, yes bool,
 ) ([]byte, error) {
 	if err := cli.Confirm(t, yes, fmt.Sprintf("Transfer this node's privacy ledger to a node named "+
 		"%s? This node will never be able to participate in a private job again.",

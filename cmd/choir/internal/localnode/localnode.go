@@ -1,6 +1,6 @@
 // Package localnode gives commands access to the node on this machine. [Flag] finds and reads the
-// node's configuration. The package reaches a running node through its control socket, and opens a
-// stopped node's directory directly, so that commands work the same way in both cases.
+// node's configuration. Commands get a node.Controller, which reaches a running node through its
+// control socket, and runs a stopped node's handlers in this process.
 package localnode
 
 import (

@@ -176,10 +176,10 @@ func (c *Command) nodeReadOptions(
 	// Discard the notes about the choice of table, because the import itself will print them.
 	quiet := &cli.Terminal{Out: io.Discard, Err: io.Discard}
 	one := *c
-	if one.Table, err = c.tableForCounting(ctx, quiet, h, src); err != nil {
+	if one.Table, err = c.tableForCounting(ctx, quiet, target{Controller: h}, src); err != nil {
 		return nil, src, err
 	}
-	if _, schema, err = one.chooseTable(ctx, quiet, newDryRunData(h)); err != nil {
+	if _, schema, err = one.chooseTable(ctx, quiet, target{Controller: h}.dryRun()); err != nil {
 		return nil, src, err
 	}
 	src, err = withStoredDialect(ctx, h, schema.Name, src)
@@ -188,7 +188,7 @@ func (c *Command) nodeReadOptions(
 
 // tableForCounting returns the name of one table that will receive the file.
 func (c *Command) tableForCounting(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, src node.Source,
+	ctx context.Context, t *cli.Terminal, h target, src node.Source,
 ) (string, error) {
 	all, err := h.Tables(ctx)
 	if err != nil || !c.needsMatching(all) {

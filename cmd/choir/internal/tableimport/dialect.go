@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/node"
@@ -16,7 +15,7 @@ import (
 // withStoredDialect returns src with the table's saved format options applied, so that the command
 // reads the file in the same way as the node.
 func withStoredDialect(
-	ctx context.Context, h localnode.Data, table string, src node.Source,
+	ctx context.Context, h loader, table string, src node.Source,
 ) (node.Source, error) {
 	all, err := h.Tables(ctx)
 	for _, t := range all {
@@ -52,7 +51,7 @@ func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schem
 
 // SetZone changes a table's time zone and returns the table's new schema.
 func SetZone(
-	ctx context.Context, w io.Writer, h localnode.Data, zone string,
+	ctx context.Context, w io.Writer, h *node.Controller, zone string,
 ) (*schemas.Schema, error) {
 	// Start from the schema that the user declared. The table's full schema also includes the
 	// vocabulary that was collected from rows. Saving the full schema would make that vocabulary

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/readers/parse"
 	"choir.example/internal/data/schemas"
@@ -26,9 +25,9 @@ type tableFit struct {
 }
 
 func (c *Command) fitOf(
-	ctx context.Context, h localnode.Data, table store.Table, head []byte, src node.Source,
+	ctx context.Context, h target, table store.Table, head []byte, src node.Source,
 ) (fit tableFit) {
-	s, err := h.WithTable(table.Name).Schema(ctx)
+	s, err := h.Table(table.Name).Schema(ctx)
 	if err != nil {
 		return tableFit{mismatch: err}
 	}

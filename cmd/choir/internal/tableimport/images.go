@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
@@ -18,7 +17,7 @@ import (
 
 // loadImages imports a directory, or a file that may refer to images by path, into a table.
 func (c *Command) loadImages(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *schemas.Schema, src node.Source,
+	ctx context.Context, t *cli.Terminal, h loader, schema *schemas.Schema, src node.Source,
 ) error {
 	file, err := src.CSV.Open(c.File, schema)
 	if err != nil {
@@ -41,21 +40,21 @@ func (c *Command) loadImages(
 // imageInliner replaces image paths with the image data during an import, because the node may not
 // have permission to read the image files.
 type imageInliner struct {
-	localnode.Data
+	loader
 	schema *schemas.Schema
 }
 
 func (e imageInliner) Import(
 	ctx context.Context, file io.Reader, src node.Source,
 ) (node.Imported, error) {
-	as, err := withStoredDialect(ctx, e.Data, e.schema.Name, src)
+	as, err := withStoredDialect(ctx, e.loader, e.schema.Name, src)
 	if err != nil {
 		return node.Imported{}, err
 	}
 	rows := rowsfile.Embed(file, src.Name, e.schema, readers.Format(src.Format), as.CSV)
 	src.Format, src.Size, src.Unrelated = data.Format(rows.Format), 0, true
 	src.CSV = readers.CSV{Numbers: dialects.NumbersPoint, AsIs: src.CSV.AsIs}
-	got, err := e.Data.Import(ctx, rows, src)
+	got, err := e.loader.Import(ctx, rows, src)
 	skipped, refused := rows.End()
 	if refused != nil {
 		return got, usererr.WithKind(refused, node.ErrNotImported)

@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
@@ -230,9 +231,9 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 		return err
 	}
 	if c.needsMatching(before) {
-		return c.importMatching(ctx, t, h, before, file, src)
+		return c.importMatching(ctx, t, target{Controller: h}, before, file, src)
 	}
-	return c.importToTable(ctx, t, h, before, file, src)
+	return c.importToTable(ctx, t, target{Controller: h}, before, file, src)
 }
 
 // open opens the file and sets its size in src. It returns nil for a directory.
@@ -246,21 +247,21 @@ func (c *Command) open(ctx context.Context, src *node.Source) (file io.ReadSeekC
 // importToTable imports the file into the table that the flags select. `before` lists the node's
 // tables.
 func (c *Command) importToTable(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, before []store.Table,
+	ctx context.Context, t *cli.Terminal, h target, before []store.Table,
 	file io.ReadSeeker, src node.Source,
 ) error {
 	if c.PositiveTable != "" && c.Table != "" && c.Table != c.PositiveTable {
 		src.CSV.Positive = ""
 	}
 	if c.DryRun {
-		h = newDryRunData(h)
+		h = h.dryRun()
 	}
 	table, schema, err := c.chooseTable(ctx, t, h)
 	if err != nil {
 		c.recordRejection(ctx, h, importlog.OtherColumns)
 		return TableHint(err)
 	}
-	outcome := &outcomeRecorder{Data: table}
+	outcome := &outcomeRecorder{loader: table}
 	if file == nil || schema.ImageInput() != "" && c.Labels == "" && src.Size > 0 && c.File != "-" {
 		err = c.loadImages(ctx, t, outcome, schema, src)
 	} else {
@@ -277,9 +278,18 @@ func (c *Command) importToTable(
 	return err
 }
 
+// A loader stores files in a table.
+type loader interface {
+	Tables(ctx context.Context) ([]store.Table, error)
+	SetDialect(ctx context.Context, d dialects.Dialect) error
+	Import(ctx context.Context, file io.Reader, src node.Source) (node.Imported, error)
+	ImportIDX(ctx context.Context, images io.Reader, length int64, labels io.Reader,
+		src node.Source) (node.Imported, error)
+}
+
 // load imports the file into a table.
 func (c *Command) load(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *schemas.Schema, file io.ReadSeeker,
+	ctx context.Context, t *cli.Terminal, h loader, schema *schemas.Schema, file io.ReadSeeker,
 	src node.Source,
 ) (err error) {
 	if c.BadRows != "" {
@@ -325,7 +335,7 @@ func (c *Command) load(
 // report prints the result of the import. It includes the node's name, because the context may
 // select a different node than the user expects.
 func (c *Command) report(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, table string, got node.Imported,
+	ctx context.Context, t *cli.Terminal, h loader, table string, got node.Imported,
 ) error {
 	file, err := c.ReadConfig()
 	if err != nil {
@@ -383,7 +393,7 @@ func (c *Command) listBadRows(
 }
 
 func (c *Command) importIDX(
-	ctx context.Context, h localnode.Data, images io.Reader, size int64, src node.Source,
+	ctx context.Context, h loader, images io.Reader, size int64, src node.Source,
 ) (node.Imported, error) {
 	labels, _, err := rowsfile.Open(c.Labels)
 	if err != nil {
@@ -423,9 +433,9 @@ func importHint(err error) error {
 
 // chooseTable returns the table to import into, and its schema.
 func (c *Command) chooseTable(
-	ctx context.Context, t *cli.Terminal, h localnode.Data,
-) (localnode.Data, *schemas.Schema, error) {
-	h, schema, err := c.SchemaOf(ctx, t, h, c.Schema, true)
+	ctx context.Context, t *cli.Terminal, h target,
+) (target, *schemas.Schema, error) {
+	h, schema, err := c.schemaOf(ctx, t, h, c.Schema, true)
 	if err == nil && schema == nil {
 		err = usererr.Usage("the node has no schema yet",
 			"describe the columns with --schema FILE; see deploy/local/shop.yaml for an example")

@@ -7,7 +7,6 @@ import (
 	"io"
 	"strings"
 
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/tablespec"
 )
@@ -17,7 +16,7 @@ const keptSetting = "note: the table keeps %s: %v; to change that, run choir dat
 // keepLogSetting returns schema with the table's LogPredictions setting (`logs`). A routine import
 // or a new invitation must neither start a prediction log nor delete one.
 func keepLogSetting(
-	ctx context.Context, w io.Writer, table localnode.Data, schema *schemas.Schema, logs, rows bool,
+	ctx context.Context, w io.Writer, table target, schema *schemas.Schema, logs, rows bool,
 ) (*schemas.Schema, error) {
 	canLog := func() bool { return schema.Keyed() || schemas.HasTotals(schema) }
 	if schema.LogPredictions == logs || !canLog() && !rows {
@@ -36,7 +35,7 @@ func keepLogSetting(
 }
 
 // sendSchema sets a table's schema. If the node is too old for it, it removes the optional keys.
-func sendSchema(ctx context.Context, w io.Writer, h localnode.Data, schema *schemas.Schema) error {
+func sendSchema(ctx context.Context, w io.Writer, h schemaSetter, schema *schemas.Schema) error {
 	err := h.SetSchema(ctx, schema)
 	if !errors.Is(err, schemas.ErrUnknownField) {
 		return err
@@ -60,4 +59,8 @@ func reportLogSetting(w io.Writer, table string, was, now bool) {
 		fmt.Fprintf(w, "note: the schema lacks logPredictions: true, so the prediction log of table %s "+
 			"was deleted\n", table)
 	}
+}
+
+type schemaSetter interface {
+	SetSchema(ctx context.Context, s *schemas.Schema) error
 }

@@ -5,11 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/schemas"
 )
 
-type nodeWithoutLog struct{ localnode.Data }
+type nodeWithoutLog struct{}
 
 func (nodeWithoutLog) SetSchema(_ context.Context, s *schemas.Schema) error {
 	if s.LogPredictions || s.ReplaceGroups || s.Columns[0].NoneOf != nil {

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/usererr"
@@ -35,7 +34,7 @@ func (bufferedPipe) Seek(int64, int) (int64, error) { return 0, errors.ErrUnsupp
 
 // importMatching imports the file into the tables whose columns it has.
 func (c *Command) importMatching(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, all []store.Table, file io.ReadSeeker,
+	ctx context.Context, t *cli.Terminal, h target, all []store.Table, file io.ReadSeeker,
 	src node.Source,
 ) error {
 	var head []byte
@@ -70,7 +69,7 @@ func (c Command) withTable(name string) *Command {
 
 // importToTables imports the file into each named table, and continues if one rejects it.
 func (c *Command) importToTables(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, all []store.Table, names []string,
+	ctx context.Context, t *cli.Terminal, h target, all []store.Table, names []string,
 	src node.Source,
 ) error {
 	var failed []string
@@ -102,7 +101,7 @@ func (c *Command) importToTables(
 // matchTables returns the names of the tables that should receive the file, and sets
 // c.likelyTables. `head` is the start of a pipe, or nil for a file that can be opened again.
 func (c *Command) matchTables(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, all []store.Table, head []byte,
+	ctx context.Context, t *cli.Terminal, h target, all []store.Table, head []byte,
 	src node.Source,
 ) ([]string, error) {
 	var accepting, rejecting, similar, mismatches []string

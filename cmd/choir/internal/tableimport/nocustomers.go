@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/schemas"
+	"choir.example/node"
 )
 
 // DeclareNoCustomers sets NoCustomers in an existing table's schema, and returns the new schema.
-func DeclareNoCustomers(ctx context.Context, h localnode.Data) (*schemas.Schema, error) {
+func DeclareNoCustomers(ctx context.Context, h *node.Controller) (*schemas.Schema, error) {
 	// The declared schema omits values from rows, which must be deleted together with the rows.
 	old, err := h.DeclaredSchema(ctx)
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 // recordRejection records a rejected file in the import log of the target table, if that table can
 // be determined. It ignores errors, because the command reports the error that caused the
 // rejection.
-func (c *Command) recordRejection(ctx context.Context, h localnode.Data, kind importlog.Kind) {
+func (c *Command) recordRejection(ctx context.Context, h target, kind importlog.Kind) {
 	if c.DryRun || ctx.Err() != nil {
 		return
 	}
@@ -33,13 +33,13 @@ func (c *Command) recordRejection(ctx context.Context, h localnode.Data, kind im
 			kind = importlog.Unreadable
 		}
 	}
-	if h.WithTable(name).NoteRefusal(ctx, kind) == nil || name != "" {
+	if h.Table(name).NoteRefusal(ctx, kind) == nil || name != "" {
 		return
 	}
 	tables, _ := h.Tables(ctx)
 	for _, table := range tables {
 		if slices.Contains(c.likelyTables, table.Name) || c.AllTables && c.likelyTables == nil {
-			_ = h.WithTable(table.Name).NoteRefusal(ctx, kind)
+			_ = h.Table(table.Name).NoteRefusal(ctx, kind)
 		}
 	}
 }
@@ -61,7 +61,7 @@ func (c *Command) recordRejectionAtNode(ctx context.Context, t *cli.Terminal, ki
 	}
 	if h, done, err := c.OpenData(ctx, t); err == nil {
 		c.Table = localnode.ResolveTable(ctx, h, c.Table)
-		c.recordRejection(ctx, h, kind)
+		c.recordRejection(ctx, target{Controller: h}, kind)
 		_ = done()
 	}
 }
@@ -70,20 +70,20 @@ func (c *Command) recordRejectionAtNode(ctx context.Context, t *cli.Terminal, ki
 // decision on the file (accepted or rejected). Such a decision is already in the table's import
 // log.
 type outcomeRecorder struct {
-	localnode.Data
+	loader
 	decided bool
 }
 
 func (v *outcomeRecorder) Import(
 	ctx context.Context, file io.Reader, src node.Source,
 ) (node.Imported, error) {
-	return v.record(v.Data.Import(ctx, file, src))
+	return v.record(v.loader.Import(ctx, file, src))
 }
 
 func (v *outcomeRecorder) ImportIDX(
 	ctx context.Context, images io.Reader, length int64, labels io.Reader, src node.Source,
 ) (node.Imported, error) {
-	return v.record(v.Data.ImportIDX(ctx, images, length, labels, src))
+	return v.record(v.loader.ImportIDX(ctx, images, length, labels, src))
 }
 
 func (v *outcomeRecorder) record(got node.Imported, err error) (node.Imported, error) {

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
@@ -49,16 +48,23 @@ func TableHint(err error) error {
 //   - If they have the same name and the table has "grow: true", nothing is removed from the
 //     table's schema.
 func (f TableFlag) SchemaOf(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
-) (localnode.Data, *schemas.Schema, error) {
-	h = h.WithTable(f.Table)
+	ctx context.Context, t *cli.Terminal, h *node.Controller, path string, widen bool,
+) (*node.Controller, *schemas.Schema, error) {
+	table, schema, err := f.schemaOf(ctx, t, target{Controller: h}, path, widen)
+	return table.Controller, schema, err
+}
+
+func (f TableFlag) schemaOf(
+	ctx context.Context, t *cli.Terminal, h target, path string, widen bool,
+) (target, *schemas.Schema, error) {
+	h = h.Table(f.Table)
 	if path != "" {
 		schema, err := rowsfile.ReadTableSchema(path)
 		if err != nil {
-			return nil, nil, err
+			return h, nil, err
 		}
 		if h, err = f.setSchema(ctx, t, h, schema, widen); err != nil {
-			return nil, nil, err
+			return h, nil, err
 		}
 	}
 	schema, err := h.Schema(ctx)
@@ -66,11 +72,11 @@ func (f TableFlag) SchemaOf(
 }
 
 func (f TableFlag) setSchema(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *schemas.Schema, widen bool,
-) (localnode.Data, error) {
+	ctx context.Context, t *cli.Terminal, h target, schema *schemas.Schema, widen bool,
+) (target, error) {
 	all, err := h.Tables(ctx)
 	if err != nil {
-		return nil, err
+		return h, err
 	}
 	name := cmp.Or(f.Table, schema.Name)
 	var read []string
@@ -80,11 +86,11 @@ func (f TableFlag) setSchema(
 		// Select the table by name only if there are several. A node that runs an older version of
 		// choir has just one table, and does not support table names.
 		if len(all) > 1 {
-			table = h.WithTable(name)
+			table = h.Table(name)
 		}
 		held, err := table.Schema(ctx)
 		if err != nil {
-			return nil, err
+			return h, err
 		}
 		if hasRows(all, name) {
 			read = ignoredButStored(held, schema)
@@ -108,7 +114,7 @@ func (f TableFlag) setSchema(
 			schema, err = keepLogSetting(ctx, t.Err, table, schema, held.LogPredictions, hasRows(all, name))
 		}
 		if err != nil {
-			return nil, err
+			return h, err
 		}
 		if widen && !f.OwnSchema && schema.ReplaceGroups != held.ReplaceGroups {
 			fmt.Fprintf(t.Err, keptSetting, "replaceGroups", held.ReplaceGroups)
@@ -117,11 +123,11 @@ func (f TableFlag) setSchema(
 	}
 	schema = zoneFor(t.Err, all, name, schema)
 	if err := sendSchema(ctx, t.Err, h, schema); errors.Is(err, store.ErrWhichTable) {
-		return nil, usererr.WithHint(err, fmt.Sprintf(
+		return h, usererr.WithHint(err, fmt.Sprintf(
 			"to add rows to the existing table, select it with --table; to create a new table, use "+
 				"--table %s", schema.Name))
 	} else if err != nil {
-		return nil, err
+		return h, err
 	}
 	reportNoCustomers(t.Err, name, noCustomers, schema.NoCustomers)
 	if hasTable(all, name) {
@@ -136,7 +142,7 @@ func (f TableFlag) setSchema(
 		// version of choir, which does not support table names.
 		return h, err
 	}
-	return h.WithTable(name), nil
+	return h.Table(name), nil
 }
 
 // keepUnshared clears Shareable in the columns of schema that the table (`held`) does not share.
@@ -179,7 +185,7 @@ func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 //     plus the table's aliases.
 //   - In all other cases, the result is the file's schema.
 func widened(
-	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *schemas.Schema,
+	ctx context.Context, t *cli.Terminal, table target, held, schema *schemas.Schema,
 	rows bool,
 ) (*schemas.Schema, error) {
 	switch {
@@ -207,7 +213,7 @@ func widened(
 // --table. However, if the node has no rows in any table, the new table is kept, so that a retry
 // can reuse its schema.
 func reportNewTable(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
+	ctx context.Context, t *cli.Terminal, h target, name string, before []store.Table,
 	failed bool,
 ) {
 	filled := func(table store.Table) bool { return CountRows(table) > 0 }

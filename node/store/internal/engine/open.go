@@ -87,7 +87,8 @@ func OpenError(path string, err error) error {
 	switch {
 	case errors.Is(err, ErrLocked):
 		return usererr.WithKind(fmt.Errorf("open store %s: another process is using this directory; "+
-			"stop that process, or use a different directory", path), ErrLocked)
+			"stop that process, or use a different directory", path),
+			errors.Join(ErrLocked, lockdir.ErrLocked))
 	case isTooLarge(err):
 		return fmt.Errorf("open store %s: %w; %s", path, DiskError(err), tooLargeHint)
 	}

@@ -84,7 +84,7 @@ func (c *schemaCommand) acceptOne(
 	if change.New {
 		err = createTable(ctx, h, change)
 	} else {
-		err = h.WithTable(change.Table).SetSchema(ctx, change.Schema)
+		err = h.Table(change.Table).SetSchema(ctx, change.Schema)
 	}
 	if err == nil && !c.JSON() {
 		fmt.Fprintf(t.Out, result, table)
@@ -94,16 +94,16 @@ func (c *schemaCommand) acceptOne(
 
 // createTable creates a job's table. If another table reads the same files, the new one gets its
 // time zone and format options.
-func createTable(ctx context.Context, h localnode.Data, change node.SchemaChange) error {
+func createTable(ctx context.Context, h *node.Controller, change node.SchemaChange) error {
 	tables, err := h.Tables(ctx)
 	if err != nil {
 		return err
 	}
 	k := slices.IndexFunc(tables, func(other store.Table) bool {
-		schema, err := h.WithTable(other.Name).Schema(ctx)
+		schema, err := h.Table(other.Name).Schema(ctx)
 		return err == nil && store.SameColumns(schema, change.Schema)
 	})
-	created, schema := h.WithTable(change.Table), change.Schema
+	created, schema := h.Table(change.Table), change.Schema
 	if k >= 0 && tables[k].Zone != "" {
 		schema = schema.WithZone(tables[k].Zone)
 	}

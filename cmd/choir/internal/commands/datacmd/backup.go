@@ -49,10 +49,10 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
-	b, err := h.Budget()
+	err = h.CheckLedger(ctx)
 	switch {
 	case c.Successor != "" && err == nil:
-		_, err = localnode.Retire(ctx, t, b, c.Successor, c.Yes)
+		_, err = localnode.Retire(ctx, t, h, c.Successor, c.Yes)
 	// The privacy ledger is unavailable. The user named no successor node that would need the
 	// ledger, so back up only the rows.
 	case c.Successor == "" && err != nil:
@@ -62,7 +62,7 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return err
 	}
-	h = h.WithTable(c.Table)
+	h = h.Table(c.Table)
 	if !c.SkipDamaged {
 		return c.Write(t, c.OutputFlag, func(w io.Writer) error { return h.Backup(ctx, w, lock) })
 	}

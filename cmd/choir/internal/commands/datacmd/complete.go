@@ -50,7 +50,7 @@ func (c *completeCommand) Run(ctx context.Context, t *cli.Terminal) (err error) 
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
-	matured, err := h.WithTable(c.Table).Complete(ctx, until.Add(day-time.Second))
+	matured, err := h.Table(c.Table).Complete(ctx, until.Add(day-time.Second))
 	if err != nil {
 		return tableimport.TableHint(err)
 	}

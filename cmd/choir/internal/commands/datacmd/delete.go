@@ -43,7 +43,7 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
-	removed, err := h.WithTable(cmp.Or(c.Table, tableOfImport(ctx, h, c.ID))).Delete(ctx, c.ID)
+	removed, err := h.Table(cmp.Or(c.Table, tableOfImport(ctx, h, c.ID))).Delete(ctx, c.ID)
 	if errors.Is(err, store.ErrWhichTable) {
 		return tableimport.TableHint(err)
 	} else if err != nil {

@@ -42,7 +42,7 @@ func (c *dropCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
-	removed, err := h.WithTable(c.Table).Drop(ctx)
+	removed, err := h.Table(c.Table).Drop(ctx)
 	switch {
 	case err != nil:
 		return err

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/usererr"
+	"choir.example/node"
 	"choir.example/node/store"
 )
 
@@ -50,7 +50,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 	}
 	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,
-		func(h localnode.Eraser) (*store.Owned, error) {
+		func(h *node.Controller) (*store.Owned, error) {
 			switch {
 			case c.Ownerless:
 				return h.EraseOwnerless(ctx, c.Yes)

@@ -6,6 +6,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/node"
 	"choir.example/node/store"
 )
 
@@ -31,7 +32,7 @@ Example: choir data expire --yes`
 func (c *expireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	var all []store.Expiry
 	const activity = "looking for expired rows"
-	name, err := c.WithEraser(ctx, t, activity, func(h localnode.Eraser) (err error) {
+	name, err := c.WithNode(ctx, t, activity, func(h *node.Controller) (err error) {
 		all, err = h.Expire(ctx, c.Yes)
 		return err
 	})

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/node"
 	"choir.example/node/store"
 )
 
@@ -30,7 +30,7 @@ Example: choir data lift --owner u247`
 // imported again.
 func (c *liftCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	var tombstone *store.Tombstone
-	name, err := c.WithEraser(ctx, t, "lifting the tombstone", func(h localnode.Eraser) (err error) {
+	name, err := c.WithNode(ctx, t, "lifting the tombstone", func(h *node.Controller) (err error) {
 		tombstone, err = h.LiftTombstone(ctx, c.id(), c.Earlier)
 		return err
 	})

@@ -24,7 +24,7 @@ type tableImport struct {
 // listData returns the node's tables and their imports. If `only` is not empty, the result is
 // limited to the table with that name.
 func listData(
-	ctx context.Context, h localnode.Data, only string,
+	ctx context.Context, h *node.Controller, only string,
 ) ([]store.Table, []tableImport, error) {
 	tables, err := h.Tables(ctx)
 	if err != nil {
@@ -36,13 +36,13 @@ func listData(
 	if only != "" && len(tables) == 0 {
 		// The requested table does not exist. Call List only to get its error, which names the
 		// existing tables.
-		_, err := h.WithTable(only).List(ctx)
+		_, err := h.Table(only).List(ctx)
 		return nil, nil, tableimport.TableHint(err)
 	}
 	for _, table := range tables {
 		one := h
 		if several {
-			one = h.WithTable(table.Name)
+			one = h.Table(table.Name)
 		}
 		all, err := one.List(ctx)
 		if err != nil && table.Damaged == "" {
@@ -60,7 +60,7 @@ func listData(
 //   - The node has fewer than two tables.
 //   - No import, or more than one import, has the id.
 //   - The id is the fixed id of feedback rows, which every table may have.
-func tableOfImport(ctx context.Context, h localnode.Data, id string) string {
+func tableOfImport(ctx context.Context, h *node.Controller, id string) string {
 	// An error is ignored here, because the caller goes on to delete the import and reports any
 	// error then.
 	tables, imports, _ := listData(ctx, h, "")
@@ -94,7 +94,7 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 
 // printData prints the imports of all tables, or of the named one.
 func printData(
-	ctx context.Context, t *cli.Terminal, out cli.OutputFlag, h localnode.Data, only string,
+	ctx context.Context, t *cli.Terminal, out cli.OutputFlag, h *node.Controller, only string,
 ) error {
 	tables, imports, err := listData(ctx, h, only)
 	if err != nil {

@@ -80,7 +80,7 @@ func searchShop(
 		return shopSearchResult{}
 	}
 	var o *store.Owned
-	_, err := shop.WithEraser(ctx, t, "searching all tables", func(h localnode.Eraser) (err error) {
+	_, err := shop.WithNode(ctx, t, "searching all tables", func(h *node.Controller) (err error) {
 		o, err = h.ShowOwner(ctx, id)
 		return err
 	})

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
+	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 )
@@ -50,7 +51,7 @@ func (f ownerFlags) option() string {
 }
 
 // ownerQuery is a call to the node that finds or erases a customer's rows.
-type ownerQuery func(localnode.Eraser) (*store.Owned, error)
+type ownerQuery func(*node.Controller) (*store.Owned, error)
 
 // runOwnerQuery runs the given query on the node, and returns the node's name and the result. With
 // -o json it also prints the result, which includes the rows only if `values` is true.
@@ -62,7 +63,7 @@ func runOwnerQuery(
 	if erases {
 		activity = "erasing"
 	}
-	name, err = node.WithEraser(ctx, t, activity, func(h localnode.Eraser) (err error) {
+	name, err = node.WithNode(ctx, t, activity, func(h *node.Controller) (err error) {
 		o, err = do(h)
 		return err
 	})

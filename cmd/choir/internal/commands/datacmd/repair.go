@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/present/format"
+	"choir.example/node"
 	"choir.example/node/store"
 )
 
@@ -39,7 +40,7 @@ func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
-	h = h.WithTable(c.Table)
+	h = h.Table(c.Table)
 	if !c.Yes && !c.DryRun {
 		if err := confirmLoss(ctx, t, h); err != nil {
 			return err
@@ -69,7 +70,7 @@ func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 
 // confirmLoss shows the data that a repair would drop and asks for confirmation. It does not ask if
 // nothing would be lost.
-func confirmLoss(ctx context.Context, t *cli.Terminal, h localnode.Data) error {
+func confirmLoss(ctx context.Context, t *cli.Terminal, h *node.Controller) error {
 	all, err := h.Repair(ctx, true)
 	if err != nil {
 		return err

@@ -80,19 +80,15 @@ func (c *restoreCommand) restore(
 		return false, err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	b, err := h.Budget()
-	if err != nil {
-		return false, err
-	}
 	meter := cli.NewMeter(t.Err, "restoring "+filepath.Base(c.File))
-	_, err = h.WithTable(c.Table).Restore(ctx, cli.WithProgress(file, size, meter),
+	_, err = h.Table(c.Table).Restore(ctx, cli.WithProgress(file, size, meter),
 		unlock, size)
 	meter.Finish()
 	if err != nil {
 		return false, backupfile.WithHint(err)
 	}
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
-	spent, err := b.Succeed(ctx, claim)
+	spent, err := h.Succeed(ctx, claim)
 	if err != nil && c.Given() {
 		return true, usererr.WithHint(err,
 			"the rows were restored, but their privacy budget counts as fully spent; to recover the "+

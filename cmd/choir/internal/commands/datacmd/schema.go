@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
+	"choir.example/node"
 )
 
 // schemaCommand implements `choir data schema`.
@@ -224,7 +225,7 @@ func (c *schemaCommand) draftFolder(t *cli.Terminal) error {
 // shareableSchema returns a table's schema without rare and personal values, so that it can be used
 // in a job. It prints a note about the omitted values.
 func shareableSchema(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, whole *schemas.Schema,
+	ctx context.Context, t *cli.Terminal, h *node.Controller, whole *schemas.Schema,
 ) (*schemas.Schema, error) {
 	shared, err := h.SchemaToShare(ctx)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"unicode"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
+	"choir.example/node"
 	"choir.example/node/store"
 )
 
@@ -40,7 +40,7 @@ Example: choir data show --owner u247`
 // Run prints a customer's rows.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,
-		func(h localnode.Eraser) (*store.Owned, error) { return h.ShowOwner(ctx, c.id()) }, false, true)
+		func(h *node.Controller) (*store.Owned, error) { return h.ShowOwner(ctx, c.id()) }, false, true)
 	if err != nil {
 		return err
 	}

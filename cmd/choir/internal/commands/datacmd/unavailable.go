@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
+	"choir.example/node"
 )
 
 // unavailableCommand implements `choir data unavailable`.
@@ -56,7 +57,7 @@ func (c *unavailableCommand) Run(ctx context.Context, t *cli.Terminal) (err erro
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	h = h.WithTable(localnode.ResolveTable(ctx, h, c.Table))
+	h = h.Table(localnode.ResolveTable(ctx, h, c.Table))
 	list, err := h.ChangeUnavailable(ctx, change)
 	if err != nil {
 		return tableimport.TableHint(err)
@@ -105,7 +106,7 @@ func (c *unavailableCommand) readItems(ctx context.Context) ([]string, error) {
 }
 
 // warnOfUnknownItems points out possible typing errors.
-func warnOfUnknownItems(ctx context.Context, t *cli.Terminal, h localnode.Data, items []string) {
+func warnOfUnknownItems(ctx context.Context, t *cli.Terminal, h *node.Controller, items []string) {
 	schema, _ := h.Schema(ctx) // the change has succeeded, so an error only costs the warning
 	if schema == nil || len(items) == 0 {
 		return

@@ -41,7 +41,7 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	var pending []node.Erasure
 	cancel := append([]uint64{}, c.Cancel...)
-	name, err := c.WithEraser(ctx, t, "reading erasure orders", func(h localnode.Eraser) (err error) {
+	name, err := c.WithNode(ctx, t, "reading erasure orders", func(h *node.Controller) (err error) {
 		if pending, err = h.Erasures(ctx); err != nil {
 			return err
 		}

@@ -44,7 +44,7 @@ func (c *leaveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	switch {
 	case err != nil:
 	case left == nil:
-		_, err = c.WithEraser(ctx, t, "leaving", func(h localnode.Eraser) error {
+		_, err = c.WithNode(ctx, t, "leaving", func(h *node.Controller) error {
 			return c.leave(ctx, h, file.Name)
 		})
 	case left.KeepRows != c.KeepRows:
@@ -67,7 +67,7 @@ func (c *leaveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.writeReceipt(t, left)
 }
 
-func (c *leaveCommand) leave(ctx context.Context, h localnode.Eraser, name string) error {
+func (c *leaveCommand) leave(ctx context.Context, h *node.Controller, name string) error {
 	if c.Yes {
 		return h.Leave(ctx, node.Leaving{KeepRows: c.KeepRows, Force: c.Force})
 	}

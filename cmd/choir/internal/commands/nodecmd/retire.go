@@ -6,6 +6,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/usererr"
+	"choir.example/node"
 )
 
 // retireCommand is `choir node retire`.
@@ -36,7 +37,7 @@ func (c *retireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.CheckOverwrite(c.File, c.Force); err != nil {
 		return err
 	}
-	return c.WithBudget(ctx, t, func(b localnode.Budget) error {
+	return c.WithBudget(ctx, t, func(b *node.Controller) error {
 		final, err := localnode.Retire(ctx, t, b, c.Successor, c.Yes)
 		if err != nil {
 			return err

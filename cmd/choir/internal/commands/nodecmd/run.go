@@ -27,7 +27,7 @@ func (runCommand) Help() string {
 	return `Pass --join-file the first time, to enrol the node. An enrolled node resumes where it
 stopped, with or without this flag. If no coordinator responds yet, the node waits until the token
 expires. Enrolling also records the node's location in the context, so that choir data, predict and
-feedback can find it.
+feedback can find it. The node waits for a command that is using its data, such as an import.
 
 SIGTERM stops the node; pending updates are sent after the next start. SIGHUP reloads the
 configuration: a new log level takes effect immediately, and the log lists the changed settings that
@@ -67,11 +67,19 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 			return daemon.StartError(daemon.LocateError(c.Config, file, err))
 		}
 	}
-	n, err := node.New(cfg, deps)
-	if err != nil {
-		if errors.Is(err, node.ErrNotEnrolled) {
-			return c.notEnrolledHint(err)
-		}
+	var n *node.Node
+	waiting := func() { log.Info("waiting for a command that is using the node's data") }
+	err = localnode.OpenWhenFree(ctx, cfg.Dir, waiting, func() (err error) {
+		n, err = node.New(cfg, deps)
+		return err
+	})
+	switch {
+	case errors.Is(err, context.Canceled):
+		log.Info("node has stopped")
+		return nil
+	case errors.Is(err, node.ErrNotEnrolled):
+		return c.notEnrolledHint(err)
+	case err != nil:
 		return daemon.StartError(daemon.LocateError(c.Config, file, err))
 	}
 	defer func() { err = errors.Join(err, n.Close()) }()

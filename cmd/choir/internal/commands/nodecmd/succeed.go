@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/usererr"
+	"choir.example/node"
 )
 
 // succeedCommand is `choir node succeed`.
@@ -40,7 +41,7 @@ func (c *succeedCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	return c.WithBudget(ctx, t, func(b localnode.Budget) error {
+	return c.WithBudget(ctx, t, func(b *node.Controller) error {
 		spent, err := b.Succeed(ctx, claim)
 		switch {
 		case err != nil:

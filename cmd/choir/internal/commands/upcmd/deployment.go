@@ -32,6 +32,10 @@ type deployment struct {
 	supervisor supervisor
 	// signalStarted unblocks other choir commands that are waiting for choir up to start.
 	signalStarted func()
+	turn          chan struct{} // see takeTurn
+
+	reimport      []string // the shops whose files are imported again; see Command.Reimport
+	reimportTable string   // if set, they are imported only into this table
 
 	address  string             // the coordinator's advertised address
 	dial     rpc.Dialer         // connects directly to the local coordinator
@@ -47,7 +51,8 @@ func openDeployment(dir string, t *cli.Terminal, version cli.Version) (*deployme
 				"unset the environment variable")
 		}
 	}
-	d := &deployment{t: t, version: version, folder: upfolder.Folder(dir)}
+	d := &deployment{t: t, version: version, folder: upfolder.Folder(dir),
+		turn: make(chan struct{}, 1)}
 	if dir == "" {
 		d.folder = upfolder.Folder(shortPath(cmp.Or(string(upfolder.Nearest()), ".")))
 	}

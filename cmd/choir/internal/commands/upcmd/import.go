@@ -25,12 +25,12 @@ import (
 )
 
 // importRows applies the schema to each shop's node and imports the shop's file, unless that has
-// been done already. For the shops listed in `reimport`, it always imports the file.
+// been done already.
 //
 // On the first start, a rejected file is a fatal error, because the first model should be trained
 // on all shops. On later starts it causes only a warning, because the other nodes must keep
 // serving.
-func (j *folderJob) importRows(ctx context.Context, reimport []string) error {
+func (j *folderJob) importRows(ctx context.Context) error {
 	var refused, missing []string
 	submitted := func(j *folderJob) bool { return j.record.Job.Name != "" }
 	first, loaded := !slices.ContainsFunc(j.jobs, submitted), 0
@@ -39,7 +39,7 @@ func (j *folderJob) importRows(ctx context.Context, reimport []string) error {
 			continue
 		}
 		first = first && !j.initial[s.Name].trained
-		err := j.syncTable(ctx, s, slices.Contains(reimport, s.Name))
+		err := j.syncTable(ctx, s, j.reimports(s))
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -67,6 +67,12 @@ func (j *folderJob) importRows(ctx context.Context, reimport []string) error {
 				"{skip_bad: 10}")
 	}
 	return nil
+}
+
+// reimports reports whether the user has asked to import a shop's file into the job's table again.
+func (j *folderJob) reimports(s *shop) bool {
+	return slices.Contains(j.reimport, s.Name) &&
+		(j.reimportTable == "" || j.reimportTable == j.schema.Name)
 }
 
 // warnAboutHashedTexts warns about running nodes that store some texts only as hashes, which the

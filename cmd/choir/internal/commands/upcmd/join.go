@@ -164,7 +164,11 @@ func (m *member) enrol(ctx context.Context, version cli.Version) (deps node.Deps
 func (m *member) start(ctx context.Context, deps node.Deps) error {
 	started := make(chan struct{})
 	deps.Observe = m.observer(started, deps.Now)
-	n, err := openNode(m.configPath(), &m.config, deps, m.t.Err)
+	var n *node.Node
+	err := awaitNode(ctx, m.config, m.t.Err, func() (err error) {
+		n, err = openNode(m.configPath(), &m.config, deps, m.t.Err)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -185,7 +189,7 @@ func (m *member) start(ctx context.Context, deps node.Deps) error {
 }
 
 // prepareFolder creates the node's directory and configuration file if they do not exist, and reads
-// the configuration.
+// the configuration. It waits until no command is using the node's data.
 func (m *member) prepareFolder(ctx context.Context) (err error) {
 	if err := osfile.MkdirAll(m.dir); err != nil {
 		return usererr.WithHint(err, "choose another directory with --dir")
@@ -209,7 +213,7 @@ func (m *member) prepareFolder(ctx context.Context) (err error) {
 		return usererr.WithHint(fmt.Errorf("%s belongs to node %s, but the invitation is for %s", m.dir,
 			m.config.Name, m.Name), "choose another directory with --dir")
 	}
-	if err := checkStopped(ctx, m.config); err != nil {
+	if err := awaitNode(ctx, m.config, m.t.Err, func() error { return nil }); err != nil {
 		return fmt.Errorf("node %s: %w", m.Name, err)
 	}
 	return nil

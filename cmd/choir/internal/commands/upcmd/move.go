@@ -86,8 +86,8 @@ func (c *MoveCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	}
 	m.To = c.To
 	if !m.IsOutgoing() {
-		begin := func(h localnode.Eraser) error { return h.BeginMove(ctx, *m) }
-		if _, err := c.WithEraser(ctx, t, "stopping", begin); err != nil {
+		begin := func(h *node.Controller) error { return h.BeginMove(ctx, *m) }
+		if _, err := c.WithNode(ctx, t, "stopping", begin); err != nil {
 			return err
 		}
 	}

@@ -75,35 +75,31 @@ func openNode(
 	return n, nil
 }
 
-// checkStopped returns an error if the node is already running in another process.
-func checkStopped(ctx context.Context, file localnode.File) error {
-	if _, err := node.Control(ctx, file.Dir); err == nil {
-		return usererr.WithHint(errors.New("the node is already running in "+
-			"another process"), "stop that process first")
-	}
-	return nil
+// awaitNode calls `open` once no command is using the node's data.
+func awaitNode(
+	ctx context.Context, file localnode.File, stderr io.Writer, open func() error,
+) error {
+	waiting := func() { fmt.Fprintln(stderr, waitingNote(file.Name)) }
+	return localnode.OpenWhenFree(ctx, file.Dir, waiting, open)
 }
 
-// startNodes starts the nodes that are ready, and waits until each has started or failed.
+func waitingNote(name string) string {
+	return fmt.Sprintf("node %s waits for a command that is using its data, such as an import", name)
+}
+
+// startNodes starts the nodes that are ready, and waits until each has started or failed. The other
+// nodes are retried in the background.
 func (d *deployment) startNodes(ctx context.Context) error {
 	settled := make(chan struct{}, len(d.shops))
 	var runs []func(context.Context) error
 	for _, s := range d.shops {
-		if !s.ready {
-			continue
-		}
 		settle := sync.OnceFunc(func() { settled <- struct{}{} })
 		s.deps.Observe.Started = settle
-		n, err := openNode(d.folder.NodeConfig(s.Name), &s.config, s.deps, d.t.Err)
-		if err != nil {
-			d.warnShopNotStarted(s, err)
-			continue
+		n := d.openShop(ctx, s)
+		if n == nil {
+			settle()
 		}
-		s.setNode(n)
-		runs = append(runs, func(ctx context.Context) error {
-			defer settle()
-			return d.runNode(ctx, s, n)
-		})
+		runs = append(runs, func(ctx context.Context) error { return d.keepRunning(ctx, s, n, settle) })
 	}
 	d.supervisor.spawn(ctx, runs...)
 	for range runs {
@@ -116,9 +112,25 @@ func (d *deployment) startNodes(ctx context.Context) error {
 	return d.checkAnyRunning()
 }
 
-// runNode runs a shop's node. It closes the node as soon as the node stops, because `choir node
-// leave` waits for the node's directory to be unlocked.
+// openShop opens a shop's node during start-up. It returns nil if the node cannot run yet.
+func (d *deployment) openShop(ctx context.Context, s *shop) (n *node.Node) {
+	if !s.ready {
+		return nil
+	}
+	s.failure = awaitNode(ctx, s.config, d.t.Err, func() (err error) {
+		n, err = openNode(d.folder.NodeConfig(s.Name), &s.config, s.deps, d.t.Err)
+		return err
+	})
+	if s.failure != nil && ctx.Err() == nil {
+		d.warnShopNotStarted(s, s.failure)
+	}
+	return n
+}
+
+// runNode runs a shop's node, and records its failure. It closes the node as soon as the node stops,
+// because `choir node leave` waits for the node's directory to be unlocked.
 func (d *deployment) runNode(ctx context.Context, s *shop, n *node.Node) error {
+	s.setNode(n)
 	err := n.Run(ctx)
 	s.setNode(nil)
 	_ = n.Close() // the node's data is already durable
@@ -131,8 +143,8 @@ func (d *deployment) runNode(ctx context.Context, s *shop, n *node.Node) error {
 		d.printf("node %s has left the federation; %s", s.Name, d.removalHint(s))
 		return nil
 	}
-	d.warn(usererr.WithHint(fmt.Errorf("node %s has stopped: %w", s.Name, err),
-		"fix the problem and restart choir up"))
+	s.failure = err
+	d.warn(usererr.WithHint(fmt.Errorf("node %s has stopped: %w", s.Name, err), retryHint))
 	return d.checkAnyRunning()
 }
 
@@ -156,15 +168,28 @@ func (d *deployment) warnAboutUnlistedNodes() {
 func (d *deployment) enrolNodes(ctx context.Context) error {
 	d.warnAboutUnlistedNodes()
 	for _, s := range d.shops {
-		err := d.prepareNode(ctx, s)
+		if s.failure = d.prepareNode(ctx, s); ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	for _, s := range d.shops {
+		// A busy node may start later only if the federation can serve without it.
+		if localnode.IsBusy(s.failure) && !slices.ContainsFunc(d.shops, d.hasTrained) {
+			s.failure = awaitNode(ctx, s.config, d.t.Err, func() error { return d.prepareNode(ctx, s) })
+		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if s.ready = err == nil; !s.ready {
-			d.warnShopNotStarted(s, err)
+		if s.ready = s.failure == nil; !s.ready {
+			d.warnShopNotStarted(s, s.failure)
 		}
 	}
 	return nil
+}
+
+// hasTrained reports whether a shop's node can be opened, and has sent updates before.
+func (d *deployment) hasTrained(s *shop) bool {
+	return slices.ContainsFunc(d.jobs, func(j *folderJob) bool { return j.initial[s.Name].trained })
 }
 
 func (d *deployment) prepareNode(ctx context.Context, s *shop) error {
@@ -172,7 +197,7 @@ func (d *deployment) prepareNode(ctx context.Context, s *shop) error {
 		return err
 	}
 	if err := d.checkNotLeft(s); err != nil {
-		return err
+		return usererr.WithKind(err, errPermanent)
 	}
 	cfg := s.config.Config()
 	// The node is opened here only to inspect it, so it must not listen on any port.
@@ -218,12 +243,14 @@ func (d *deployment) loadNodeConfig(ctx context.Context, s *shop) (err error) {
 	if s.config, err = localnode.ReadConfig(path); err != nil {
 		return err
 	}
-	if err := checkStopped(ctx, s.config); err != nil {
+	if err := localnode.CheckStopped(ctx, s.config.Dir); err != nil {
 		return err
 	}
-	log, err := d.openLog("node-"+s.Name, s.config.LogKeys)
-	if err != nil {
-		return err
+	log := s.deps.Log // a retry keeps the open file
+	if log == nil {
+		if log, err = d.openLog("node-"+s.Name, s.config.LogKeys); err != nil {
+			return err
+		}
 	}
 	s.deps, err = s.config.Deps(d.t, log, d.version)
 	s.deps.Dial = d.dial

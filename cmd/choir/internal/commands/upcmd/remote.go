@@ -69,21 +69,32 @@ func (d *deployment) isInUse(ctx context.Context) bool {
 // raiseCohortOnJoin waits for a second node, and then ends the automatic minimum_cohort: 1 of a
 // single shop. Otherwise a round could publish a model of the newcomer's update alone.
 func (d *deployment) raiseCohortOnJoin(ctx context.Context) error {
+	end, err := d.takeTurn(ctx)
+	if err != nil {
+		return nil
+	}
 	single := slices.DeleteFunc(slices.Clone(d.jobs),
 		func(j *folderJob) bool { return !j.hasSingleNode() })
 	if len(single) == 0 {
+		end()
 		return nil
 	}
+	local := d.shops[0].config
+	end()
 	for {
 		members, _ := d.remoteNodes(ctx)
 		// After a move, one of the remote nodes is the shop itself.
-		if len(members) > 1 || len(members) == 1 && d.shops[0].config.MovedTo() == "" {
+		if len(members) > 1 || len(members) == 1 && local.MovedTo() == "" {
 			break
 		}
 		if pause.For(ctx, time.Second) != nil {
 			return nil
 		}
 	}
+	if end, err = d.takeTurn(ctx); err != nil {
+		return nil
+	}
+	defer end()
 	d.state.Joined = true
 	if err := d.saveState(); err != nil {
 		d.warn(err)

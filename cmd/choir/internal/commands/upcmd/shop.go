@@ -20,6 +20,8 @@ type shop struct {
 	config localnode.File
 	deps   node.Deps
 	ready  bool // the node is enrolled and can be opened
+	// failure is why the node did not start or has stopped. It is nil if the node has not failed.
+	failure error
 
 	mu   sync.Mutex // guards node
 	node *node.Node // nil unless the node is running
@@ -63,14 +65,22 @@ func (d *deployment) checkAnyRunning() error {
 	return usererr.WithHint(errors.New("no node is running"), "follow the hints above")
 }
 
+const retryHint = "fix the problem; while choir up runs, it retries the node every minute"
+
 // warnShopNotStarted prints why a shop's node was not started.
 func (d *deployment) warnShopNotStarted(s *shop, err error) {
 	if d.noteMoved(s) {
 		return
 	}
-	if hintOf(err) == "" {
-		err = usererr.WithHint(err, fmt.Sprintf("fix the problem and restart choir up, or %s",
-			d.removalHint(s)))
+	switch {
+	case localnode.IsBusy(err):
+		d.printf("%s; it starts when that command has finished", waitingNote(s.Name))
+		return
+	case hintOf(err) != "":
+	case isRetried(err):
+		err = usererr.WithHint(err, retryHint+"; or "+d.removalHint(s))
+	default:
+		err = usererr.WithHint(err, "fix the problem and restart choir up, or "+d.removalHint(s))
 	}
 	d.warn(fmt.Errorf("node %s was not started: %w", s.Name, err))
 }
@@ -102,6 +112,7 @@ func (d *deployment) removalHint(s *shop) string {
 // lostNodeError adds recovery instructions to the error for a node whose directory or keys are
 // missing.
 func (d *deployment) lostNodeError(s *shop, err error) error {
+	err = usererr.WithKind(err, errPermanent)
 	return usererr.WithHint(err, fmt.Sprintf("restore %s from a copy and restart choir up. If you "+
 		"have no copy: (1) rename the shop in %s, because node names cannot be reused; (2) restart "+
 		"choir up; (3) run choir cluster revoke %s. The new node starts with only the shop's file and "+

@@ -52,10 +52,9 @@ paused.
 To run several jobs, list them in shops.yaml, as in jobs: [job.yaml, late/job.yaml]; see
 docs/how-to/up.md.
 
-If a shop's node is damaged or has left the federation, choir up prints a warning and the other
-nodes keep serving; see docs/how-to/up.md. You can move the directory, but a copy of it does
-not start if choir finds the original. Never run both. To add other machines, see
-docs/how-to/grow.md.
+If a shop's node fails, choir up prints a warning and retries it, and the other nodes keep serving;
+see docs/how-to/up.md. You can move the directory, but a copy of it does not start if choir finds
+the original. Never run both. To add other machines, see docs/how-to/grow.md.
 
 Example: choir up chain`
 }
@@ -97,6 +96,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 		return usererr.Usage("--table requires --reimport, and the name of a job's schema", "")
 	}
 	d.signalStarted = started
+	d.reimport = c.Reimport
+	d.reimportTable = c.Table
 	err = d.supervisor.run(ctx, func(ctx context.Context) error { return c.start(ctx, d) })
 	if err == nil {
 		fmt.Fprintf(t.Err, "stopped; run choir up %s to resume\n", cli.ShellQuote(d.dir()))
@@ -125,6 +126,11 @@ func (c *Command) checkFlags() error {
 // start performs all remaining start-up steps, until the nodes serve predictions, and prints the
 // summary.
 func (c *Command) start(ctx context.Context, d *deployment) error {
+	end, err := d.takeTurn(ctx) // retries of failed nodes wait for the end of start-up
+	if err != nil {
+		return err
+	}
+	defer end()
 	if err := d.startCoordinator(ctx, c.Address, c.Listen); err != nil {
 		return err
 	}
@@ -140,11 +146,7 @@ func (c *Command) start(ctx context.Context, d *deployment) error {
 	// Import before starting the nodes: a run of the job may be due, and it should use the new rows
 	// and settings.
 	for _, j := range d.tableJobs() {
-		reimport := c.Reimport
-		if c.Table != "" && c.Table != j.schema.Name {
-			reimport = nil
-		}
-		if err := j.importRows(ctx, reimport); err != nil {
+		if err := j.importRows(ctx); err != nil {
 			return err
 		}
 	}
