@@ -80,13 +80,14 @@ func TestALaterExportGivesRowsTheirOwners(t *testing.T) {
 		t.Errorf("%s; %+v", got, got)
 	}
 	f.wantOwner("u7", 58+2, "rows")
-	o, err := f.FindOwnerless(t.Context())
-	f.ok(err)
-	f.ok(f.Erase(t.Context(), o))
-	f.wantOwner("u7", 58+2, "")
-	if o.Count() != 90+1 || s.List()[0].Rows != 1899 || f.Erasing() {
-		t.Errorf("%d rows went; left: %+v", o.Count(), s.List())
+	// The second file has shown that the row of u3 is a guest's.
+	if got := f.owner("u7").Tables[0]; got.Ownerless != 90 ||
+		!slices.Equal(got.OwnerlessImports, []string{s.List()[0].ID}) {
+		t.Errorf("%d rows of the imports %v are a gap", got.Ownerless, got.OwnerlessImports)
 	}
+	_, err := s.Delete(s.List()[0].ID)
+	f.ok(err)
+	f.wantOwner("u7", 58+2, "")
 }
 
 func TestRowsThatAreEqualByChanceGainNoOwners(t *testing.T) {
@@ -135,10 +136,8 @@ func TestGapsAreTheSameForEveryCustomer(t *testing.T) {
 	f.add("a", "77@-3=1")
 	gaps("")
 	f.ok(s.AddExample("p", schemas.Row{math.NaN(), 0, 2, 1}, f.now))
-	gaps("rows")
-	_, err := s.Delete(FeedbackID)
-	f.ok(err)
-	gaps("")
+	f.add("a", "@-2=3")
+	gaps("")           // guests
 	two := *s.Schema() // customer 77 may be the payer of an earlier row
 	two.Columns = append(slices.Clip(two.Columns), schemas.Column{Name: "payer", Owner: true})
 	two.Complete()

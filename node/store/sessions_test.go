@@ -114,11 +114,6 @@ func TestGuestsAreNotOwnerless(t *testing.T) {
 			t.Errorf("the search for %s has the gaps %v", id, gaps)
 		}
 	}
-	o, err := f.FindOwnerless(t.Context())
-	f.ok(err)
-	f.ok(f.Erase(t.Context(), o))
-	f.wantItems("a", "1 2 3 4 5 6 7")
-	f.wantItems("b", "8")
 }
 
 func TestCustomerWhoseIDLooksLikeASessionIsStillFound(t *testing.T) {

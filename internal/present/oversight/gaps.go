@@ -15,10 +15,6 @@ type Gap struct {
 	Fix string // what the node owner should do, as an imperative
 }
 
-// NotSearchedNote states the limit of every erasure, including a complete one.
-const NotSearchedNote = "Rows and requests without a customer, such as guests' orders, are not " +
-	"searched, unless they belong to one of the customer's orders or sessions."
-
 // GapOf returns the explanation and the fix for one reason why an erasure was only partial. The
 // name is one of those in [audit.Gaps].
 func GapOf(name string) Gap {

@@ -223,11 +223,11 @@ func TestPredictionsAreForgottenAfterAFailureToHide(t *testing.T) {
 func TestTheAnswerIsPartialWhereRowsMayBeOutOfReach(t *testing.T) {
 	t.Parallel()
 	for gaps, found := range map[string]store.Owned{
-		"column":              {Unowned: []string{"a"}},
-		"collisions":          {Colliding: []string{"a"}},
-		"rows":                {Tables: []store.OwnedRows{{Ownerless: 1}}},
-		"predictions,trainer": {OwnerlessPredictions: 1, TrainerData: true},
-		"damage":              {Tables: []store.OwnedRows{{Error: "a block is damaged"}}},
+		"column":       {Unowned: []string{"a"}},
+		"collisions":   {Colliding: []string{"a"}},
+		"rows":         {Tables: []store.OwnedRows{{Ownerless: 1}}},
+		"rows,trainer": {Tables: []store.OwnedRows{{Ownerless: 1}}, TrainerData: true},
+		"damage":       {Tables: []store.OwnedRows{{Error: "a block is damaged"}}},
 	} {
 		inShop(t, Config{Delay: slot}, func(s *shop) {
 			s.finds = found

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/usererr"
+	"choir.example/node"
 	"choir.example/node/store"
 )
 
@@ -49,7 +49,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return fmt.Errorf("nothing was erased: %w", err)
 	}
 	name, o, err := runOwnerQuery(ctx, t, c.Flag, c.OutputFlag,
-		func(h localnode.Eraser) (*store.Owned, error) {
+		func(h *node.Controller) (*store.Owned, error) {
 			if c.Yes {
 				return h.EraseOwner(ctx, c.id())
 			}
