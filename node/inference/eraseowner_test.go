@@ -242,7 +242,8 @@ func ordersServer(t *testing.T, rows string) *Server {
 	withTables(t, s, t.TempDir(), schema)
 	table, err := s.deps.table(schema)
 	if err == nil {
-		_, err = table.Import(t.Context(), strings.NewReader("id,who,income,y\n"+rows), store.Source{})
+		_, err = table.Import(t.Context(),
+			strings.NewReader("id,who,income,y,age,colour,member\n"+rows), store.Source{})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -258,7 +259,7 @@ func orderInputs(id, who string) string {
 }
 
 func TestNoRequestBringsAnErasedOrderBack(t *testing.T) {
-	s := ordersServer(t, "P0,ann,5,false\n")
+	s := ordersServer(t, "P0,ann,5,false,,,\n")
 	predict := func(id string) string { return predictionOf(t, s, "{"+orderInputs(id, "")+"}") }
 	hers := predict("P0")
 	guests := predict("P1")
@@ -283,7 +284,7 @@ func TestNoRequestBringsAnErasedOrderBack(t *testing.T) {
 }
 
 func TestRequestsAndFeedbackMatchAnAddressInAnyCase(t *testing.T) {
-	s := ordersServer(t, "P0,bob@example.org,5,false\n")
+	s := ordersServer(t, "P0,bob@example.org,5,false,,,\n")
 	predict := func(id, who string) string { return predictionOf(t, s, "{"+orderInputs(id, who)+"}") }
 	feedback := func(id string) *FeedbackTaken {
 		t.Helper()

@@ -343,7 +343,7 @@ func TestOwnersInASmallRangeAreRefused(t *testing.T) {
 	f.ok(f.table("small", noOwner).SetSchema(small))
 	f.add("small", "77@-3=1")
 	f.ok(f.Suspend(t.Context(), []string{"77"}))
-	if o := f.erase("77"); fmt.Sprint(o.Colliding, o.Gaps()) != "[small] [collisions rows]" {
+	if o := f.erase("77"); fmt.Sprint(o.Colliding, o.Gaps()) != "[small] [collisions]" {
 		t.Errorf("tables %v, gaps %v", o.Colliding, o.Gaps())
 	}
 	f.want("a", "2 4")

@@ -170,3 +170,23 @@ func TestTombstonesOfTwoNodesMerge(t *testing.T) {
 		}
 	}
 }
+
+// Tombstones store these values, so a change would let erased records return.
+func TestValuesOfRecordsNeverChange(t *testing.T) {
+	var got []int64
+	for _, id := range []schemas.Column{{Name: "id", Key: true}, {Name: "id", Group: true}} {
+		s := schemaWith(schemas.Column{Hashed: true})
+		s.Columns = append(s.Columns, id)
+		s.Complete()
+		for _, value := range IdentitiesOf(s).Records(schemas.Row{1, float64(today), 1, 7, 8}, 1) {
+			got = append(got, int64(value))
+		}
+	}
+	got = append(got, int64(saleValue(7, 1)))
+	want := []int64{-109792197445510064, -1684999775536594944, -12481139189333838,
+		-311121509991049472, -230433758311082656, -322289406374792704, -84963354618876544,
+		-321696415505124672}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("values %#v, want %v", got, want)
+	}
+}

@@ -20,7 +20,6 @@ func (pass *RowPass) SettleLateOwners() error {
 		return err
 	}
 	pass.SetErasure(false)
-	pass.UseReserve()
 	if err := pass.PutJSON(lateOwnersName, late); err != nil {
 		return err
 	}
