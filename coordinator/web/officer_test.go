@@ -114,7 +114,8 @@ func TestOfficerSeesWhyAnErasureIsPartial(t *testing.T) {
 		Confirmed(&audit.OrdersConfirmed{Confirmations: []audit.Confirmation{
 			{Node: "n1", Order: 1, Outcome: audit.OutcomeDone},
 			{Node: "n2", Order: 1, Outcome: audit.OutcomePartial, Gaps: audit.GapRows}}})
-	want(t, page(t, s, "/officer"), "n2 (partial: some rows have no customer id)", "--ownerless",
+	want(t, page(t, s, "/officer"), "n2 (partial: some rows were stored without their customer id)",
+		"import the export again", "without a customer are not searched",
 		"confirmed 1 erasure under the weaker rules")
 }
 

@@ -181,7 +181,7 @@ func TestErasureCoversAllTables(t *testing.T) {
 	f.ok(f.named("b").AddExample("p2", schemas.Row{78, 0, 7, 1}, f.now))
 	o := f.erase("77")
 	shown, _ := json.Marshal(o.Tables[2])
-	if want := `"hashed":[],"count":2,"since":"2026-03-04T12:00:00Z","ownerless":1,` +
+	if want := `"hashed":[],"count":2,"since":"2026-03-04T12:00:00Z","ownerless":0,` +
 		`"rows":[{"from":"rows.csv","part":"train",` +
 		`"arrived":"2026-03-04T12:00:00Z","values":{"at":"2026-03-01T12:00:00Z","n":1,"who":"77",` +
 		`"y":true}},`; !strings.Contains(string(shown), want) {
@@ -343,7 +343,7 @@ func TestOwnersInASmallRangeAreRefused(t *testing.T) {
 	f.ok(f.table("small", noOwner).SetSchema(small))
 	f.add("small", "77@-3=1")
 	f.ok(f.Suspend(t.Context(), []string{"77"}))
-	if o := f.erase("77"); fmt.Sprint(o.Colliding, o.Gaps()) != "[small] [collisions rows]" {
+	if o := f.erase("77"); fmt.Sprint(o.Colliding, o.Gaps()) != "[small] [collisions]" {
 		t.Errorf("tables %v, gaps %v", o.Colliding, o.Gaps())
 	}
 	f.want("a", "2 4")

@@ -128,6 +128,28 @@ func (l *Layout) UpTo(kind Kind) *Layout {
 	return &lower
 }
 
+// KindOf returns the kind of a row's record. It is faster than Of.
+func (l *Layout) KindOf(row schemas.Row) Kind {
+	hasKey := l.keys != nil
+	hasNumber := false
+	for i := range l.columns {
+		c := &l.columns[i]
+		hasKey = hasKey && !(c.Key && c.isEmpty(row))
+		hasNumber = hasNumber || c.Group && l.orders != nil && !c.isEmpty(row)
+	}
+	switch _, dated := l.Time(row); {
+	case hasKey:
+		return Key
+	case hasNumber:
+		return Order
+	case dated:
+		return Day
+	case l.schema.Image != nil:
+		return Image
+	}
+	return None
+}
+
 // Of returns the record of a row.
 func (l *Layout) Of(row schemas.Row) Record {
 	if l.keys != nil {

@@ -292,6 +292,13 @@ func (tx *Tx) Hide(rows *Rows) error {
 	return nil
 }
 
+// Reassign moves a block to another import. The origins of its rows must not depend on their import.
+func (tx *Tx) Reassign(place uint64, importID string) {
+	b := *tx.Block(place)
+	b.ImportID = importID
+	tx.written[place] = &b
+}
+
 // DropBlock removes a block, even if it is damaged.
 func (tx *Tx) DropBlock(place uint64) {
 	b := tx.Block(place)

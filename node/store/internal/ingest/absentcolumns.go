@@ -2,9 +2,9 @@ package ingest
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 )
@@ -20,8 +20,7 @@ type absentSets struct {
 	// sets[n-1] lists the absent columns that have set number n. Each column is given as its offset
 	// and width within a row.
 	sets [][][2]int
-	name []byte // name and row are scratch buffers
-	row  schemas.Row
+	name []byte // a scratch buffer
 }
 
 // maxAbsentSets limits the number of distinct sets of absent columns, to bound memory use. Once the
@@ -59,19 +58,6 @@ func (a *absentSets) number(columns []int) uint16 {
 	return uint16(len(a.sets))
 }
 
-// without returns a stored row in which the columns that an incoming row lacks are set to missing.
-// `number` identifies that set of columns. The result is valid until the next call.
-func (a *absentSets) without(number uint16, stored schemas.Row) schemas.Row {
-	if number == 0 {
-		return stored
-	}
-	a.row = append(a.row[:0], stored...)
-	for _, at := range a.sets[number-1] {
-		copy(a.row[at[0]:at[0]+at[1]], a.shape.Blank[at[0]:])
-	}
-	return a.row
-}
-
 // fill completes an incoming row that replaces a stored row. It copies the stored value of each
 // column that the incoming row lacks. `number` identifies the set of those columns.
 func (a *absentSets) fill(number uint16, row, stored schemas.Row) {
@@ -80,10 +66,8 @@ func (a *absentSets) fill(number uint16, row, stored schemas.Row) {
 	}
 	for _, at := range a.sets[number-1] {
 		from, to := at[0], at[0]+at[1]
-		if slices.EqualFunc(row[from:to], a.shape.Blank[from:to], sameValue) {
+		if slices.EqualFunc(row[from:to], a.shape.Blank[from:to], records.SameValue) {
 			copy(row[from:to], stored[from:to])
 		}
 	}
 }
-
-func sameValue(x, y float64) bool { return x == y || math.IsNaN(x) && math.IsNaN(y) }

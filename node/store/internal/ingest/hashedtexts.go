@@ -1,8 +1,6 @@
 package ingest
 
 import (
-	"cmp"
-	"context"
 	"encoding/json"
 	"slices"
 	"sync"
@@ -10,15 +8,12 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/node/store/internal/engine"
-	"choir.example/node/store/internal/overlap"
-	"choir.example/node/store/internal/sorter"
 	"choir.example/node/store/internal/table"
 )
 
 // A text column can store either hashes or raw text. If a column switches to raw text, its older
 // rows still contain only hashes, which a text encoder cannot read. Importing those rows again
-// fills in (backfills) the text. In a table with a key column, this happens anyway, because the
-// imported rows replace the stored ones.
+// fills in the text.
 
 // hashedTextsValue is the name under which a table stores a list of text columns. These columns
 // switched from storing hashes to storing raw text when the table already had rows, so older rows
@@ -145,70 +140,4 @@ func (im *Importer) HashedRows() (n int, columns []string) {
 	}
 	im.hashed.known = counts
 	return n, columns
-}
-
-// mayGainTexts reports whether importing a file again could add raw text to the rows of its earlier
-// import (r). This is possible if some of those rows have only hashes in a column that now stores
-// raw text.
-func (im *Importer) mayGainTexts(r *engine.Import) bool {
-	sn := im.table.Pin()
-	defer sn.Close()
-	hashed := hashedColumnsOf(sn.State().Schema, im.table.Value)
-	return len(hashed) > 0 && importHasRow(sn, r.ID, hashed.lack)
-}
-
-// backfillTexts fills in the raw text of stored rows that have only hashes. It copies each text
-// from the matching row of the file. Two rows match if they have the same hashes and agree in all
-// other columns. The stored rows keep their import, split and arrival time. backfillTexts adds the
-// file's matched rows to the set `paired`, and returns their number.
-//
-// A new row would be lost if it were mistaken for a stored row, so matching is cautious:
-//
-//   - If the same file was imported before, only the rows of that import (`old`) are compared.
-//   - Otherwise, an earlier import is backfilled only if there is strong evidence that the file
-//     repeats its rows.
-func (f *fileWriter) backfillTexts(
-	ctx context.Context, old *engine.ImportRecord, absent []string, paired bitset,
-) (int, error) {
-	tx := f.tx
-	hashed := slices.DeleteFunc(hashedColumnsOf(tx.Schema(), tx.Value),
-		func(h hashedColumn) bool { return slices.Contains(absent, h.name) })
-	if len(hashed) == 0 {
-		return 0, nil
-	}
-	blocks := slices.DeleteFunc(slices.Clone(tx.Base().InOrder()),
-		func(b *engine.Block) bool { return old != nil && b.ImportID != old.ID })
-	m := &rowMatcher{tx: tx, file: f.file.each, absent: absent, blocks: blocks,
-		includes: hashed.lack,
-		trusts: func(v overlap.Verdict) bool {
-			return old != nil || v.Overlaps && v.Majority || v.Distinct && v.Equal == f.file.rows
-		}}
-	pairs := tx.NewSorter()
-	defer pairs.Close()
-	err := m.run(ctx, func(n, stored uint64) error { return pairs.Add(sorter.Record{stored, n}) })
-	if err != nil || pairs.Len() == 0 {
-		return 0, err
-	}
-	var rows engine.Rows
-	err = pairs.Each(func(r *sorter.Record) (err error) {
-		if place := r[0] >> 16; rows.Place() != place {
-			if rows.Len() > 0 {
-				err = tx.Rewrite(&rows)
-			}
-			err = cmp.Or(err, ctx.Err(), tx.Read(place, &rows))
-		}
-		row, unread := f.file.row(int(r[1]))
-		if err = cmp.Or(err, unread); err != nil {
-			return err
-		}
-		for _, h := range hashed {
-			copy(rows.Row(int(r[0] & 0xffff))[h.from:h.to], row[h.from:h.to])
-		}
-		paired.add(r[1])
-		return nil
-	})
-	if err != nil {
-		return 0, err
-	}
-	return pairs.Len(), tx.Rewrite(&rows)
 }

@@ -36,7 +36,8 @@ type update struct {
 // updateUnequal rewrites the paired rows that differ. It works in batches, each of which reads the
 // incoming rows and then the stored rows in order.
 func (p *planner) updateUnequal(ctx context.Context) error {
-	p.effects = effects{corrected: rowSet{}, undone: rowSet{}, contradicted: rowSet{}, otherSales: rowSet{}}
+	p.effects = effects{corrected: rowSet{}, undone: rowSet{}, contradicted: rowSet{},
+		otherSales: rowSet{}}
 	var batch []update
 	err := p.unequal.Each(func(r *sorter.Record) (err error) {
 		ref := rowRef(r[0])
@@ -111,7 +112,8 @@ func (p *planner) updateRow(u *update, rows *engine.Rows, own *engine.ImportReco
 	newAliases := after.Aliases != m.Aliases
 	p.adopted = p.adopted || newAliases
 	m.Aliases = after.Aliases
-	if p.allValues.equal(stored.Row, after.Row) || events && m.Hidden&table.HiddenExpired != 0 && !p.revives(stored.Row, m) {
+	staysExpired := events && m.Hidden&table.HiddenExpired != 0 && !p.revives(stored.Row, m)
+	if staysExpired || p.allValues.equal(stored.Row, after.Row) {
 		return reportsLabel && p.repeatRow(stored.Row, m) || newAliases, nil
 	}
 
@@ -267,30 +269,98 @@ func (p *planner) adopt(rows *engine.Rows) (changed bool, err error) {
 	return changed, nil
 }
 
-// appendFresh adds the rows that the table does not have. `edit` completes the metadata of each.
+// appendFresh adds the rows that the table does not have. `split` gives a row's split, unless its key,
+// group or period decides that.
 func (p *planner) appendFresh(
-	ctx context.Context, to *engine.Appender, edit func(n int, row schemas.Row, m *engine.Meta),
+	ctx context.Context, to *engine.Appender, split func(n int, staged *engine.Meta) engine.Part,
 ) error {
-	returning, stop := iter.Pull(p.firstSeen.All())
-	defer stop()
-	next, more := returning()
+	origin := engine.NewOrigin(p.source)
 	validates := !p.mostlyNew()
-	err := p.eachFresh(func(n int, row schemas.Row, staged *engine.Meta) error {
+	add := func(n int, firstSeen int64) error {
+		row, staged, err := p.in.row(n)
+		if err != nil {
+			return err
+		}
 		line := records.Line{Row: row, Aliases: staged.Aliases}
 		if named := p.customers[n]; named != nil {
 			p.layout.TakeCustomer(&line, *named)
 		}
-		m := engine.Meta{Part: staged.Part, Aliases: line.Aliases}
-		engine.SetOrigin(&m, p.origin)
-		edit(n, row, &m)
 		if validates {
 			p.changed.add(n, row)
 		}
-		if p.index == nil {
-			_, err := to.Add(row, m)
-			return cmp.Or(err, ctx.Err())
+		m := engine.Meta{Aliases: line.Aliases, FirstSeen: firstSeen}
+		engine.SetOrigin(&m, origin)
+		if p.index != nil {
+			return p.index.Append(to, row, m)
 		}
-		return nil
+		m.Part = split(n, staged)
+		_, err = to.Add(row, m)
+		return err
+	}
+	next := 0
+	// addUpTo adds the fresh rows up to row `last`, whose key was first seen at the given time, or never.
+	addUpTo := func(last int, firstSeen int64) (err error) {
+		for ; next <= last && err == nil; next++ {
+			switch {
+			case p.settled.has(next):
+			case next == last:
+				err = add(next, firstSeen)
+			default:
+				err = cmp.Or(ctx.Err(), add(next, 0))
+			}
+		}
+		return err
+	}
+	err := p.firstSeen.Each(func(r *sorter.Record) error { return addUpTo(int(r[0]), int64(r[2])) })
+	if err != nil {
+		return err
+	}
+	return addUpTo(p.in.count-1, 0)
+}
+
+// keepStaged reports whether the staged blocks of a file can be stored as they are, and if so indexes
+// their keys.
+func (p *planner) keepStaged(file *stagedRows) (bool, error) {
+	if p.fresh < p.in.count || len(p.customers) > 0 || p.firstSeen.Len() > 0 {
+		return false, nil
+	}
+	if p.index == nil {
+		return true, nil
+	}
+	first, err := p.index.FirstSeenOfNew(file.to.Now)
+	if err != nil || first != file.to.Now {
+		return false, err
+	}
+	return true, p.index.Add(p.in.count, func(add func(keyindex.Entry) error) error {
+		return p.byKey.Each(func(r *sorter.Record) error {
+			l := (*line)(r)
+			if l.is(isStored) || l.number() >= p.in.count {
+				return nil
+			}
+			key, _ := table.SplitKey(r[lineRecord], r[lineOrder])
+			place, _ := file.find(l.number())
+			return add(keyindex.Entry{Key: table.IndexKey(key, p.source), Place: place, First: first})
+		})
 	})
-	return err
+}
+
+// finish writes the key index, remembers the source, and destroys the rows that the file removes. Call
+// it after the fresh rows have been added.
+func (p *planner) finish(ctx context.Context) error {
+	if p.index != nil {
+		if err := p.index.Flush(); err != nil {
+			return err
+		}
+	}
+	removes := !p.onlyAdds && (p.src.Replace || p.exports == records.Complete && p.topLevel() >= byDay)
+	if err := p.tx.NoteSource(p.source, p.src.Exports, removes); err != nil {
+		return err
+	}
+	places := slices.Collect(placesOf(p.removed, p.erased))
+	if len(places) == 0 {
+		return nil
+	}
+	p.tx.SetErasure(len(p.erased) > 0)
+	return p.tx.DestroyAt(ctx, places,
+		func(place uint64, i int) bool { return p.removed[place].has(i) || p.erased[place].has(i) })
 }

@@ -193,9 +193,9 @@ func (s *pass) describe(row *records.Line, day int64) (l line, ok bool) {
 	return l, true
 }
 
-func (s *pass) dayOf(row schemas.Row) int64 {
-	if at, dated := s.layout.Time(row); dated {
-		return s.layout.Day(at)
+func (p *planner) dayOf(row schemas.Row) int64 {
+	if at, dated := p.layout.Time(row); dated {
+		return p.layout.Day(at)
 	}
 	return records.NoDay
 }

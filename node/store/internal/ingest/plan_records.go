@@ -37,7 +37,7 @@ func (s *pass) blockErasedRecord(r *record) {
 	r.incoming = slices.DeleteFunc(r.incoming, func(l line) bool {
 		if l.is(lacksCustomer) {
 			s.settle(l.number())
-			s.blocked++
+			s.gate.Blocked++
 		}
 		return l.is(lacksCustomer)
 	})

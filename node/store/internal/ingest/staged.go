@@ -17,42 +17,50 @@ type stagedRows struct {
 	rows   int
 	places []uint64 // sequence number of each block
 	starts []int    // 0-based number of each block's first row
-	batch  engine.Rows
+	// batch caches the block that starts with row cachedFrom.
+	batch      engine.Rows
+	cachedFrom int
 
 	read int // number of rows read, including expired and blocked rows
 	// This bit set has one bit per row read. A row's bit is set if the row was kept, and clear if
 	// it had expired or was blocked by a tombstone.
-	admitted []uint64
+	admitted bitset
 }
 
 // count records that another row of the file was read. `admitted` is false if the row was skipped
 // because it had expired or matched a tombstone.
 func (f *stagedRows) count(admitted bool) {
-	if f.read%64 == 0 {
-		f.admitted = append(f.admitted, 0)
-	}
 	if admitted {
-		f.admitted[f.read/64] |= 1 << (f.read % 64)
+		f.admitted.add(f.read)
 	}
 	f.read++
 }
 
-// numbers returns an iterator over the positions of the staged rows in the file, counting from 1. A
-// row's split depends on its position. Rows that were skipped as expired or blocked are therefore
-// counted too, so that an erasure or expiry does not change the split of any other row.
-func (f *stagedRows) numbers() func() int {
-	n := 0
-	return func() int {
-		for f.admitted[n/64]>>(n%64)&1 == 0 {
-			n++
+// numbers returns a function that gives the position of a staged row in the file, counting from 1. It
+// must be called in ascending order. A row's split depends on its position. Rows that were skipped as
+// expired or blocked are therefore counted too, so that they do not change the split of any other row.
+func (f *stagedRows) numbers() func(n int) int {
+	position := 0
+	next := 0 // the first staged row after `position`
+	return func(n int) int {
+		for ; next <= n; position++ {
+			if f.admitted.has(position) {
+				next++
+			}
 		}
-		n++
-		return n
+		return position
 	}
 }
 
-func (f *stagedRows) add(row schemas.Row, part engine.Part) error {
-	place, err := f.to.Add(row, engine.Meta{Part: part})
+func (f *stagedRows) add(row schemas.Row, m engine.Meta) error {
+	if err := schemas.CheckStored(f.tx.Schema(), row); err != nil {
+		return err
+	}
+	return f.addUnchecked(row, m)
+}
+
+func (f *stagedRows) addUnchecked(row schemas.Row, m engine.Meta) error {
+	place, err := f.to.AddUnchecked(row, m)
 	if n := len(f.places); n == 0 || f.places[n-1] != place {
 		f.places, f.starts = append(f.places, place), append(f.starts, f.rows)
 	}
@@ -70,40 +78,16 @@ func (f *stagedRows) find(n int) (place uint64, i int) {
 	return f.places[at], n - f.starts[at]
 }
 
-// row returns row n. The result is valid until the next call.
-func (f *stagedRows) row(n int) (schemas.Row, error) {
-	place, i := f.find(n)
-	if f.batch.Place() != place {
+// row returns row n. The results are valid until the next call.
+func (f *stagedRows) row(n int) (schemas.Row, *engine.Meta, error) {
+	if n < f.cachedFrom || n >= f.cachedFrom+f.batch.Len() {
+		place, i := f.find(n)
 		if err := f.tx.Read(place, &f.batch); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
+		f.cachedFrom = n - i
 	}
-	return f.batch.Row(i), nil
-}
-
-func (f *stagedRows) each(each func(n int, row schemas.Row) error) error {
-	for n := range f.rows {
-		row, err := f.row(n)
-		if err == nil {
-			err = each(n, row)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// without returns an iterator over the staged rows that skips the row numbers in the given set.
-func (f *stagedRows) without(marked bitset) rowSource {
-	return func(each func(n int, row schemas.Row) error) error {
-		return f.each(func(n int, row schemas.Row) error {
-			if marked.has(uint64(n)) {
-				return nil
-			}
-			return each(n, row)
-		})
-	}
+	return f.batch.Row(n - f.cachedFrom), &f.batch.Meta[n-f.cachedFrom], nil
 }
 
 // newCopy starts an empty import that is otherwise like the staged one.
@@ -115,27 +99,6 @@ func (f *stagedRows) newCopy() *engine.Appender {
 	return a
 }
 
-// drop removes the staged rows whose numbers are in the given set.
-func (f *stagedRows) drop(marked bitset) error {
-	left := stagedRows{tx: f.tx, to: f.to}
-	var rows engine.Rows
-	for k, place := range f.places {
-		if err := f.tx.Read(place, &rows); err != nil {
-			return err
-		}
-		rows.DeleteFunc(func(i int) bool { return marked.has(uint64(f.starts[k] + i)) })
-		if err := f.tx.Rewrite(&rows); err != nil {
-			return err
-		}
-		if rows.Len() > 0 {
-			left.places, left.starts = append(left.places, place), append(left.starts, left.rows)
-			left.rows += rows.Len()
-		}
-	}
-	*f = left
-	return nil
-}
-
 // finish sets the metadata that depends on the whole file. It assigns a split to each row that has
 // none, based on the file's digest and the row's position. It also decides which rows wait for their
 // outcome. No rows can be added afterwards.
@@ -145,20 +108,17 @@ func (f *stagedRows) finish(ctx context.Context) error {
 	}
 	var rows engine.Rows
 	number := f.numbers()
-	for _, place := range f.places {
+	for k, place := range f.places {
 		if b := f.tx.Block(place); b.AllAssigned() && b.Waiting() == 0 {
-			for range b.Len() {
-				number()
-			}
 			continue
 		}
 		if err := cmp.Or(ctx.Err(), f.tx.Read(place, &rows)); err != nil {
 			return err
 		}
 		for i := range rows.Meta {
-			m, n := &rows.Meta[i], number()
+			m := &rows.Meta[i]
 			if m.Part == "" {
-				m.Part = f.to.Import.PartOf(n)
+				m.Part = f.to.Import.PartOf(number(f.starts[k] + i))
 			}
 			f.to.Report.Add(rows.Row(i), m)
 		}

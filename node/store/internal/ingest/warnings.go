@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/reasons"
@@ -63,7 +64,7 @@ func (f *fileWriter) saveWarnings(r *engine.ImportRecord) {
 		return
 	}
 	r.Notes = mergeNotes(r.Notes, notes)
-	replaceWarnings(r, &f.src, tx.Now())
+	replaceWarnings(r, f.src, tx.Now())
 }
 
 func mergeNotes(old, later validate.Notes) validate.Notes {
@@ -257,7 +258,7 @@ func newCorrections(tx *table.Tx) corrections {
 // row with the wrong value.
 func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	for name, at := range k.places {
-		if sameValue(before[at], after[at]) {
+		if records.SameValue(before[at], after[at]) {
 			continue
 		}
 		var found *engine.ImportRecord

@@ -170,7 +170,8 @@ func (tx *Tx) forgetFirstSeenIn(place uint64, keys map[keyindex.Key]bool) error 
 	}
 	of := schemas.NewKeys(tx.Schema())
 	for i := range rows.Meta {
-		if key, ok := RowKey(of, rows.Row(i)); ok && keys[key] {
+		key, ok := RowKey(of, rows.Row(i))
+		if ok && keys[IndexKey(key, engine.OriginOf(&rows.Meta[i]).Source())] {
 			rows.Meta[i].FirstSeen = UnknownFirstSeen
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
@@ -41,8 +42,9 @@ type keyCoverage struct {
 type KeyIndex struct {
 	*keyindex.Index
 	keyCoverage
-	tx   *Tx
-	keys *schemas.Keys
+	tx      *Tx
+	keys    *schemas.Keys
+	sources []records.Source // all that may have a key
 	// fresh holds the entries that KeyIndex.Note has recorded but KeyIndex.Flush has not written
 	// yet. Each entry has a row's key, the sequence number of its block, and the time when the key
 	// was first seen.
@@ -127,6 +129,11 @@ func (tx *Tx) OpenKeyIndex(ctx context.Context) (*KeyIndex, error) {
 	if x.gaps, err = tx.keyGaps(); err != nil {
 		return nil, err
 	}
+	sources, err := ReadSources(tx.Value)
+	if err != nil {
+		return nil, err
+	}
+	x.sources = sources.Meeting(records.Loose)
 	cover, err := tx.Value(keyCoverageName)
 	if err != nil {
 		return nil, err
@@ -157,6 +164,20 @@ func (x *KeyIndex) Find(key keyindex.Key) (keyindex.Entry, bool, error) {
 	return e, found, withRepairHint(err)
 }
 
+// FirstSeen returns the time at which any source first had a key, or 0 if none has had it.
+func (x *KeyIndex) FirstSeen(key keyindex.Key) (first int64, err error) {
+	for _, source := range x.sources {
+		e, found, err := x.Find(IndexKey(key, source))
+		if err != nil {
+			return 0, err
+		}
+		if found && (first == 0 || e.First < first) {
+			first = e.First
+		}
+	}
+	return first, nil
+}
+
 func (x *KeyIndex) indexStoredRows(ctx context.Context) error {
 	x.keyCoverage = keyCoverage{Columns: x.keys.Columns()}
 	err := x.tx.EachRow(ctx, x.tx.Base().InOrder(),
@@ -166,7 +187,8 @@ func (x *KeyIndex) indexStoredRows(ctx context.Context) error {
 				x.Keyless = max(x.Keyless, b.Place)
 				return nil
 			}
-			return x.Note(key, b.Place, rows.Meta[i].FirstSeen)
+			m := &rows.Meta[i]
+			return x.Note(IndexKey(key, engine.OriginOf(m).Source()), b.Place, m.FirstSeen)
 		})
 	if err == nil {
 		err = x.Flush()
@@ -203,25 +225,21 @@ func (x *KeyIndex) Flush() error {
 	})
 }
 
-// Append adds a row and records its row key for the index. No stored row may have the same key. If
-// a removed row had the key, m.FirstSeen must be the time when the key was first seen; otherwise it
-// must be 0. If m.Part is empty, the row's split is derived from the key.
-func (x *KeyIndex) Append(
-	a *engine.Appender, row schemas.Row, m engine.Meta,
-) (place uint64, err error) {
+// Append adds a row and records its key for the index. No stored row of the same source may have the
+// key. m.FirstSeen must be the result of FirstSeen. The row's split is derived from the key.
+func (x *KeyIndex) Append(a *engine.Appender, row schemas.Row, m engine.Meta) (err error) {
 	key, _ := RowKey(x.keys, row)
-	if m.Part == "" {
-		m.Part = engine.PartOfHash(a.Import.Shares, key.High)
-	}
+	m.Part = engine.PartOfHash(a.Import.Shares, key.High)
 	if m.FirstSeen == 0 {
-		if m.FirstSeen, err = x.FirstSeenOfNew(max(m.Arrived, a.Now)); err != nil {
-			return 0, err
+		if m.FirstSeen, err = x.FirstSeenOfNew(a.Now); err != nil {
+			return err
 		}
 	}
-	if place, err = a.Add(row, m); err != nil {
-		return 0, err
+	place, err := a.Add(row, m)
+	if err != nil {
+		return err
 	}
-	return place, x.Note(key, place, m.FirstSeen)
+	return x.Note(IndexKey(key, engine.OriginOf(&m).Source()), place, m.FirstSeen)
 }
 
 // keyGapsName is the name of a value stored in a table. The value lists the ranges of row keys

@@ -15,15 +15,26 @@ var ErrUnstableSplit = errors.New("private jobs cannot use these rows, because e
 	"depends on all other rows; either delete the import and import each split from its own file " +
 	"with --part, or add a key to the schema")
 
-// CheckStableSplit returns ErrUnstableSplit if adding one row to an imported file could move other
-// rows to a different split. A private job cannot use such rows.
+// ErrRemovesRows means that a file may have removed rows by lacking them, so one row's presence depends
+// on other rows.
+var ErrRemovesRows = errors.New("private jobs cannot use a table that was imported with --exports " +
+	"complete or --replace, because one row of a file then decides whether others are removed; delete " +
+	"all imports, and import the files with --exports orders or --exports rows")
+
+// CheckStableSplit returns an error if adding one row to an imported file could move other rows to a
+// different split, or remove them. A private job cannot use such rows.
 func CheckStableSplit(st *engine.State) error {
-	for _, r := range st.Imports {
-		if r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey && r.Salt == "" {
-			return fmt.Errorf("import %s: %w", r.File, ErrUnstableSplit)
-		}
+	if st.ValueID(removesName) != 0 && len(st.Imports) > 0 {
+		return ErrRemovesRows
+	}
+	if r := st.FindImport(hasUnstableSplit); r != nil {
+		return fmt.Errorf("import %s: %w", r.File, ErrUnstableSplit)
 	}
 	return nil
+}
+
+func hasUnstableSplit(r *engine.ImportRecord) bool {
+	return r.UnstableSplit || r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey && r.Salt == ""
 }
 
 // HasInherited reports whether rows of the table may depend on other rows of their group.

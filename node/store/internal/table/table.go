@@ -1,11 +1,6 @@
 package table
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -45,61 +40,3 @@ func New(db *engine.DB, policy *Policy) *Table { return &Table{engineDB: db, pol
 
 // Policy returns the Policy that all tables of the node share.
 func (t *Table) Policy() *Policy { return t.policy }
-
-// List returns all imports, oldest first.
-func (t *Table) List() []engine.Import {
-	all := []engine.Import{}
-	for _, r := range t.State().Imports {
-		all = append(all, r.Public())
-	}
-	return all
-}
-
-// ErrNoImport means that the store has no import with the given ID.
-var ErrNoImport = errors.New("there is no such import")
-
-// Delete destroys an import: its rows, its record and their encryption keys.
-func (t *Table) Delete(id string) (engine.Import, error) {
-	tx, err := t.Edit(context.Background())
-	if err != nil {
-		return engine.Import{}, err
-	}
-	defer tx.Abort()
-	r := findImport(tx.Base(), id)
-	if r == nil {
-		return engine.Import{}, fmt.Errorf("delete import %q of %s: %w", id, t.Path(), ErrNoImport)
-	}
-	tx.Destroy()
-	tx.SetErasure(true)
-	tx.ForgetDays(r)
-	tx.DropImport(r.ID)
-	err = cmp.Or(tx.clearLoggedHistory(), tx.pruneVocabularyIfRoom(context.Background()))
-	if err == nil {
-		err = tx.Commit()
-	}
-	if err != nil {
-		return engine.Import{}, fmt.Errorf("delete import %s of %s: %w", id, t.Path(), err)
-	}
-	return r.Public(), nil
-}
-
-// findImport looks up an import by its ID, or by a unique prefix of at least 4 characters. It
-// returns nil if there is no match.
-func findImport(st *engine.State, id string) *engine.ImportRecord {
-	if id == engine.FeedbackID {
-		return st.Feedback()
-	}
-	if r := st.Import(id); r != nil || len(id) < 4 {
-		return r
-	}
-	var found []*engine.ImportRecord
-	for _, r := range st.Imports {
-		if strings.HasPrefix(r.ID, id) {
-			found = append(found, r)
-		}
-	}
-	if len(found) != 1 {
-		return nil
-	}
-	return found[0]
-}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"choir.example/internal/data/predictionlog"
 	"choir.example/node/store/internal/engine"
@@ -22,18 +23,27 @@ var errAllUsed = errors.New("all vocabulary entries are in use")
 //
 // Nothing is pruned if a block is unreadable. A table is never pruned unless it sets Schema.Grow,
 // because a fixed vocabulary determines which files and jobs the table accepts.
-func (tx *Tx) PruneVocabulary(ctx context.Context) error {
+func (tx *Tx) PruneVocabulary(ctx context.Context) error { return tx.prune(ctx, tx.prunableWords()) }
+
+// prunableWords starts a search among the entries that imports have added to the schema.
+func (tx *Tx) prunableWords() *forget.Words {
 	var d Declared
 	if b, _ := tx.Value(declaredName); !tx.Schema().Grow || json.Unmarshal(b, &d) != nil ||
 		d.Schema == nil {
-		return nil
+		return forget.WordsBeyond(tx.Schema(), tx.Schema())
 	}
-	words := forget.WordsBeyond(tx.Schema(), d.wordsOf(tx.Schema()))
+	return forget.WordsBeyond(tx.Schema(), d.wordsOf(tx.Schema()))
+}
+
+// prune replaces the entries that no row uses. It stops reading once it has seen them all.
+func (tx *Tx) prune(ctx context.Context, words *forget.Words) error {
 	if words.AllUsed() {
 		return nil
 	}
+	newestFirst := tx.Blocks()
+	slices.Reverse(newestFirst)
 	pass := tx.NewPass(ctx)
-	err := pass.EachBlock(tx.Blocks(), func(_ *engine.Block, rows *engine.Rows) error {
+	err := pass.EachBlock(newestFirst, func(_ *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Len() {
 			words.Note(rows.Row(i))
 		}
