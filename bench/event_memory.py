@@ -50,7 +50,7 @@ def schema(items: list[str]) -> dict[str, object]:
         {"name": "term", "search": True},
         {"name": "history", "kind": "sequence", "length": 20, "max": len(items), "of": "item", "by": "session"},
     ]
-    options: dict[str, object] = {"baskets": True, "replaceGroups": True, "grow": True}
+    options: dict[str, object] = {"baskets": True, "grow": True}
     return {"name": "events", "unit": "event", "label": "item", "columns": columns, **options}
 
 

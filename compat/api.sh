@@ -31,11 +31,15 @@ fi
 # A type that moved to another package and left an alias is the same type. Without the packages' paths, both sides of its
 # line are equal. The root package of the releases had only tests, so no program could import it.
 sed -E -e "s#$module/[A-Za-z0-9_/]+\.##g" -e '/: changed from (.*) to \1$/d' \
-  -e "\#^- package $module: removed\$#d" "$work/changes" >"$work/gone"
+  -e "\#^- package $module: removed\$#d" "$work/changes" >"$work/changed"
+
+# removed.txt lists the names that were deleted on purpose. A name must match as a whole, and be gone rather than changed.
+sed -E -e '/^(#|$)/d' -e 's/.*/- &: removed/' compat/removed.txt >"$work/allowed"
+grep -vxFf "$work/allowed" "$work/changed" >"$work/gone" || [ $? = 1 ]
 
 if [ -s "$work/gone" ]; then
   cat "$work/gone"
   echo "$(grep -c '^- ' "$work/gone") exported names of $commit changed or are gone"
   exit 1
 fi
-echo "every exported name of $commit is still there, unchanged"
+echo "every exported name of $commit is still there, unchanged, or listed in compat/removed.txt"

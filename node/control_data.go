@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/data/unavailable"
 	"choir.example/model/data"
 	"choir.example/node/inference"
+	"choir.example/node/internal/policy"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -55,19 +56,17 @@ type Order struct {
 	Exports store.Exports `json:"exports,omitempty"`
 	Replace bool          `json:"replace,omitempty"`
 
-	// Overlap selects what happens if the file repeats rows of an earlier import and has no key
-	// column. If Overlap is empty, the node's policy decides.
-	Overlap store.Overlap `json:"overlap,omitempty"`
 	// Unrelated is true if the file is not in the format of the table's usual files. The import
 	// then neither uses nor changes the format options that the table has saved.
 	Unrelated bool `json:"unrelated,omitempty"`
 }
 
-func (o Order) source() store.Source {
+func (n *Node) sourceOf(o Order) store.Source {
 	return store.Source{Name: o.Name, Labels: o.LabelsName, Part: o.Part, Shares: o.Shares,
-		Format: o.Format, Overlap: o.Overlap, Unrelated: o.Unrelated,
+		Format: o.Format, Unrelated: o.Unrelated,
 		CSV: o.CSV, Positive: o.Positive, Size: o.Size,
-		System: o.System, Exports: o.Exports, Replace: o.Replace}
+		System: o.System, Exports: o.Exports, Replace: o.Replace,
+		OnlyEqualOverlaps: policy.Rules(n.cfg.Policy).ProtectsRows()}
 }
 
 // serveData adds the handlers for data commands under two paths, /v1/data/ and /v1/table/. Requests
@@ -87,6 +86,8 @@ func (n *Node) serveData(mux *http.ServeMux) {
 		mux.HandleFunc("POST"+at+"dry-run", jsonHandler(n.handleDryRun))
 		mux.HandleFunc("POST"+at+"import-filtered", jsonHandler(n.handleImport))
 		mux.HandleFunc("POST"+at+"dry-run-filtered", jsonHandler(n.handleDryRun))
+		mux.HandleFunc("POST"+at+"import-declared", jsonHandler(n.handleImport))
+		mux.HandleFunc("POST"+at+"dry-run-declared", jsonHandler(n.handleDryRun))
 		mux.HandleFunc("POST"+at+"backup", n.handleBackup)
 		mux.HandleFunc("POST"+at+"backup-sound", n.handleBackup)
 		mux.HandleFunc("POST"+at+"repair", jsonHandler(n.handleRepair))
@@ -252,20 +253,19 @@ func (n *Node) handleImport(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Overlap = n.cfg.Policy.Overlap(o.Overlap)
 	if o.Labels > 0 {
 		labels, err := readLabels(io.LimitReader(file, o.Labels))
 		if err != nil {
 			return nil, err
 		}
-		return table.ImportIDX(r.Context(), file, bytes.NewReader(labels), o.source())
+		return table.ImportIDX(r.Context(), file, bytes.NewReader(labels), n.sourceOf(o))
 	}
 	if n.server == nil {
-		return table.Import(r.Context(), file, o.source())
+		return table.Import(r.Context(), file, n.sourceOf(o))
 	}
 	var done store.Imported
 	err = n.server.Import(table, func() (err error) {
-		done, err = table.Import(r.Context(), file, o.source())
+		done, err = table.Import(r.Context(), file, n.sourceOf(o))
 		return err
 	})
 	return done, err
@@ -292,8 +292,7 @@ func (n *Node) handleDryRun(r *http.Request) (any, error) {
 		}
 		labels = bytes.NewReader(b)
 	}
-	o.Overlap = n.cfg.Policy.Overlap(o.Overlap)
-	return n.tables.DryRun(r.Context(), tableOf(r), schema, file, labels, o.source())
+	return n.tables.DryRun(r.Context(), tableOf(r), schema, file, labels, n.sourceOf(o))
 }
 
 // maxLabelFileBytes is the maximum size of the label file for images in IDX (MNIST) format. The

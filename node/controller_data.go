@@ -175,16 +175,18 @@ func (c *Controller) DryRun(
 
 func orderOf(src store.Source) Order {
 	return Order{Name: src.Name, LabelsName: src.Labels, Part: src.Part, Shares: src.Shares,
-		Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size, Overlap: src.Overlap,
+		Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size,
 		Unrelated: src.Unrelated, System: src.System, Exports: src.Exports, Replace: src.Replace}
 }
 
 func (c *Controller) transfer(
 	ctx context.Context, command string, o Order, file io.Reader,
 ) (out store.Imported, err error) {
-	// A node that runs an older version would ignore the row filter and import every row. Filtered
-	// imports therefore use a separate URL, which such a node rejects.
-	if o.CSV.Filter != nil {
+	// A node that runs an older version would ignore the row filter, the source and the declaration.
+	// Such imports therefore use separate URLs, which that node rejects.
+	if o.System != "" || o.Exports != "" || o.Replace {
+		command += "-declared"
+	} else if o.CSV.Filter != nil {
 		command += "-filtered"
 	}
 	body, err := encodeOrder(o, file)

@@ -20,7 +20,7 @@ const (
 	V3 = 3 // commit 60732f94
 	V4 = 4 // commit 4fc93bbf
 	V5 = 5 // commit 08cc06ab6
-	V6 = 6 // not released yet
+	V6 = 6 // commit 9785b198b
 
 	// Oldest is the version that every build of choir supports.
 	Oldest = V1

@@ -20,7 +20,6 @@ const browsingHeader = "at,session,customer,kind,item,term\n"
 
 func browsingSchema(items []string) *schemas.Schema {
 	s := &schemas.Schema{Name: "sales", Unit: "row", Label: "item", Grow: true, Baskets: true,
-		ReplaceGroups: true,
 		Columns: []schemas.Column{
 			{Name: "at", Kind: schemas.Time, Required: true},
 			{Name: "session", Session: true},

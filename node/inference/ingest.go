@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
@@ -95,7 +96,7 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 	var asIs string
 	known := map[string]*string{"format": &o.Format, "separator": &o.Separator, "numbers": &o.Numbers,
 		"dates": &o.Dates, "zone": &o.Zone, "missing": &o.Missing, "positive": &o.Positive,
-		"encoding": &o.Encoding, "part": (*string)(&src.Part), "as_is": &asIs}
+		"encoding": &o.Encoding, "part": (*string)(&src.Part), "as_is": &asIs, "source": &src.System}
 	given, err := url.ParseQuery(query)
 	if err != nil {
 		return src, fmt.Errorf("query: %w; encode semicolons as %%3B", err)
@@ -107,6 +108,9 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 				strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		}
 		*known[name] = values[0]
+	}
+	if err := records.CheckSourceName(src.System); err != nil {
+		return src, fmt.Errorf("query: %w", err)
 	}
 	// A client that sends zone=+08:00 without escaping it gets " 08:00", because URL decoding turns
 	// + into a space. Restore the plus sign.

@@ -14,6 +14,7 @@ import (
 
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/randsource"
@@ -227,7 +228,9 @@ func (f *Federation) importRows(s *node.Store, parts datasets.Parts, name string
 		if err := write(file, p.rows); err != nil {
 			return fmt.Errorf("%s: %w", label, err)
 		}
-		if _, err := s.Import(f.ctx, file, node.Source{Name: label, Part: p.part}); err != nil {
+		// The splits are disjoint, even where their rows are equal or have the same days.
+		src := node.Source{Name: label, Part: p.part, System: string(p.part), Exports: records.Rows}
+		if _, err := s.Import(f.ctx, file, src); err != nil {
 			return err
 		}
 	}

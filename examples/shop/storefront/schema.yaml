@@ -3,7 +3,6 @@ name: events
 unit: event
 label: product
 baskets: true
-replaceGroups: true   # an import adds only the events that are not stored yet
 columns:
   - {name: time, kind: time, required: true}
   - {name: session, session: true}

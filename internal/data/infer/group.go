@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 )
@@ -215,14 +214,6 @@ func (d *drafter) groupColumn() *profile {
 		return d.columns[at]
 	}
 	return nil
-}
-
-// ReplacesGroups reports whether a new table should set Schema.ReplaceGroups. If a classifier's
-// rows are grouped by visit, a visit may span several files, so a file must not replace it. An event
-// log has no group, and replaces nothing.
-func ReplacesGroups(s *schemas.Schema) bool {
-	k := schemas.GroupIndex(s)
-	return schemas.CanReplaceGroups(s) && (k < 0 || !coltype.Of(s.Columns[k].Name).Visit)
 }
 
 // warnOfFewGroups warns if the caller's group column has too few values to split the rows by.

@@ -174,17 +174,19 @@ func checkHistory(p fedavg.Privacy, h *schemas.History) error {
 }
 
 // CheckInherited returns an error if the rows of a group depend on each other, but the job
-// does not protect them together. A window would divide them among days.
-func CheckInherited(p fedavg.Privacy, inherits bool) error {
+// does not protect them together. A window would divide them among days. See
+// schemas.CouplesGroups.
+func CheckInherited(p fedavg.Privacy, coupled bool) error {
+	const cause = "the rows of a group depend on each other, because the table inherits values or " +
+		"has order numbers but no key"
 	switch {
-	case !inherits || !p.Protects():
+	case !coupled || !p.Protects():
 	case p.User == "":
-		return setting.Errorf("privacy", ": the rows of a group depend on each other through inherit "+
-			"or replaceGroups, so they must be protected together; set user to the owner column, or "+
-			"import the rows with a schema that has neither key")
+		return setting.Errorf("privacy", ": %s; set user to the owner column, or import the rows into "+
+			"a table with a key and without inherit", cause)
 	case p.Window > 0:
-		return setting.Errorf("window", " cannot be used with inherit or replaceGroups, because a "+
-			"group's rows may arrive on different days; remove window")
+		return setting.Errorf("window", " cannot be used: %s, and they may arrive on different days; "+
+			"remove window", cause)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/testutil/testseed"
 )
 
-const eventsSchema = `{name: events, unit: event, label: item, baskets: true, replaceGroups: true,
+const eventsSchema = `{name: events, unit: event, label: item, baskets: true,
   columns: [{name: at, kind: time, required: true}, {name: session, session: true},
   {name: user, owner: true}, {name: term, search: true}, {name: item, kind: id, min: 1, max: 60},
   {name: kind, kind: category, event: true, categories: [view, search, buy], purchase: [buy]},

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node"
 	"choir.example/node/inference"
@@ -35,7 +36,8 @@ func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) e
 	}
 	name := f.Members[at].Name
 	_, err = f.Node(name).Store().Import(ctx, file, node.Source{Name: period + ".csv",
-		CSV: readers.CSV{Separator: ',', Numbers: dialects.NumbersPoint, AsIs: true}})
+		Exports: records.Rows, // each row arrives once
+		CSV:     readers.CSV{Separator: ',', Numbers: dialects.NumbersPoint, AsIs: true}})
 	if err != nil {
 		return fmt.Errorf("import on %s: %w", name, err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/history"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
 )
@@ -147,7 +148,8 @@ func (m *Member) overlap(t *table, lines []Row) []Row {
 		lines = append([]Row{m.lastLine}, lines...)
 	}
 	m.lastLine = slices.Clone(lines[len(lines)-1])
-	if !t.schema.Keyed() && !t.schema.ReplaceGroups { // this table stores the line again
+	numbered := records.HasOrderNumber(t.schema) && m.lastLine[t.group[0]] != ""
+	if !t.schema.Keyed() && !numbered { // without an id, the table stores the line again
 		m.lastLine[t.label] = "0"
 	}
 	return lines

@@ -90,27 +90,25 @@ func TestReplayOfTotals(t *testing.T) {
 // No period has a Sunday. The overlap of imports must cover it, and must not count a line twice.
 func TestNodesKnowTheDaysBetweenImports(t *testing.T) {
 	tier.Long.Require(t)
-	for _, key := range []string{"grow:", "replaceGroups: true, grow:"} {
-		synctest.Test(t, func(t *testing.T) {
-			time.Sleep(26 * 366 * Day)
-			text := strings.NewReplacer("grow:", key, ", plans: [offer]", "").Replace(linesSchema)
-			ctx := testseed.Context(t)
-			schema, job := readJob(t, text, fewTrees)
-			f := readLines(t, text, 99, 33)
-			p, err := NewPlayer(ctx, schema, f.nodes, Config{Job: job})
-			must(t, err)
-			defer p.Close()
-			must(t, p.Begin(ctx, f.periods[:f.first]))
-			var forecast any
-			must(t, p.call(ctx, 1, "/forecast", nil, &forecast))
-			if strings.Contains(fmt.Sprint(forecast), "no import covers") {
-				t.Errorf("%s %v", key, forecast)
-			}
-			last := query{Row: Row{dateOf(31), "i11", "", "", "FALSE", ""}}
-			served, _, err := p.predict(ctx, 1, []query{last}, false)
-			if err != nil || served[0].values[0] < 5 || served[0].values[0] > 7 {
-				t.Errorf("%s the forecast is %v, want 6; error %v", key, served, err)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(26 * 366 * Day)
+		text := strings.Replace(linesSchema, ", plans: [offer]", "", 1)
+		ctx := testseed.Context(t)
+		schema, job := readJob(t, text, fewTrees)
+		f := readLines(t, text, 99, 33)
+		p, err := NewPlayer(ctx, schema, f.nodes, Config{Job: job})
+		must(t, err)
+		defer p.Close()
+		must(t, p.Begin(ctx, f.periods[:f.first]))
+		var forecast any
+		must(t, p.call(ctx, 1, "/forecast", nil, &forecast))
+		if strings.Contains(fmt.Sprint(forecast), "no import covers") {
+			t.Error(forecast)
+		}
+		last := query{Row: Row{dateOf(31), "i11", "", "", "FALSE", ""}}
+		served, _, err := p.predict(ctx, 1, []query{last}, false)
+		if err != nil || served[0].values[0] < 5 || served[0].values[0] > 7 {
+			t.Errorf("the forecast is %v, want 6; error %v", served, err)
+		}
+	})
 }

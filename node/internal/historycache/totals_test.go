@@ -11,7 +11,7 @@ import (
 )
 
 func TestTotalsFollowTheLines(t *testing.T) {
-	s := &schemas.Schema{Name: "lines", Unit: "line", Label: "n", Grow: true, ReplaceGroups: true,
+	s := &schemas.Schema{Name: "lines", Unit: "line", Label: "n", Grow: true,
 		LogPredictions: true,
 		History:        &schemas.History{By: []string{"item"}, Horizon: "2d", Step: "1d", Totals: true},
 		Columns: []schemas.Column{{Name: "at", Kind: schemas.Time}, {Name: "customer", Owner: true},

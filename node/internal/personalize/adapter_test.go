@@ -73,7 +73,7 @@ func (s *shop) add(rows int) {
 		n := map[store.Part]int{store.Train: rows, store.Validation: rows / 4}[part]
 		_, err := s.table.Import(s.t.Context(),
 			strings.NewReader(fedtest.Members(n)+strings.Repeat("\n", s.files)),
-			store.Source{Name: "f.csv", Part: part, Overlap: store.OverlapAllow})
+			store.Source{Name: "f.csv", Part: part, Exports: store.ExportsRows})
 		if err != nil {
 			s.t.Fatal(err)
 		}

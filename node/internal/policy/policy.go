@@ -13,7 +13,6 @@ import (
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/reasons"
 	"choir.example/node/internal/refusal"
-	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -57,17 +56,6 @@ type Policy struct {
 	TrustCoordinators bool `json:"trust_coordinators,omitempty" yaml:"trust_coordinators"`
 }
 
-// Overlap returns how to handle an import that has no key column and overlaps an earlier import. It
-// normally returns the node owner's setting (`chosen`). If that setting is empty and the policy
-// requires differential privacy, it returns store.OverlapRefuse. This keeps a row from being stored
-// twice and spending privacy budget twice.
-func (p Policy) Overlap(chosen store.Overlap) store.Overlap {
-	if chosen == "" && Rules(p).Protects() {
-		return store.OverlapRefuse
-	}
-	return chosen
-}
-
 // Rules adds the checking methods to a Policy. It is a separate type so that these methods do not
 // become part of the public API through node.Policy.
 type Rules Policy
@@ -77,12 +65,19 @@ func (p Rules) Protects() bool {
 	return p.Protect == fedavg.ProtectExample || p.Epsilon > 0 || p.User != ""
 }
 
+// ProtectsRows reports whether the policy's privacy unit is the single row, and not the user.
+func (p Rules) ProtectsRows() bool { return p.Protects() && p.User == "" }
+
+// The values of Policy.Keyless.
+const (
+	keylessAllow  = "allow"
+	keylessRefuse = "refuse"
+)
+
 // NeedsKeys reports whether rows that arrive over HTTP or as feedback must have a key column, by
 // which duplicates can be recognised. With user-level privacy this is unnecessary, because
 // duplicate rows spend no additional privacy budget.
-func (p Rules) NeedsKeys() bool {
-	return p.Protects() && p.User == "" && store.Overlap(p.Keyless) != store.OverlapAllow
-}
+func (p Rules) NeedsKeys() bool { return p.ProtectsRows() && p.Keyless != keylessAllow }
 
 // DeltaOrDefault returns the policy's delta, or 1e-5 if it is not set.
 func (p Rules) DeltaOrDefault() float64 { return cmp.Or(p.Delta, 1e-5) }
@@ -93,8 +88,8 @@ func (p Rules) TrustsPeers() bool { return p.Noise == mechanism.SharedNoise }
 
 // Check validates the policy and returns an error for the first invalid field.
 func (p Rules) Check() error {
-	switch keyless := store.Overlap(p.Keyless); {
-	case keyless != "" && keyless != store.OverlapAllow && keyless != store.OverlapRefuse:
+	switch {
+	case p.Keyless != "" && p.Keyless != keylessAllow && p.Keyless != keylessRefuse:
 		return setting.Errorf("Policy.Keyless", " is %.40q; expected refuse or allow", p.Keyless)
 	case p.Noise != "" && p.Noise != mechanism.OwnNoise && !p.TrustsPeers():
 		return setting.Errorf("Policy.Noise", " is %.40q; expected own or shared", p.Noise)

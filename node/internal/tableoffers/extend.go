@@ -143,9 +143,6 @@ func describe(was, now *schemas.Schema) (lines []string) {
 	if now.SplitBy != was.SplitBy {
 		lines = append(lines, "splitBy: new rows share their split within periods of "+now.SplitBy)
 	}
-	if now.ReplaceGroups && !was.ReplaceGroups {
-		lines = append(lines, "replaceGroups: "+schemas.ReplaceGroupsEffect(now))
-	}
 	if now.TestSplit && !was.TestSplit {
 		lines = append(lines, "testSplit: imports reserve some rows for choir node compare")
 	}

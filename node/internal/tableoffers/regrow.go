@@ -57,7 +57,6 @@ func differingSettings(replaced, restored *schemas.Schema) (lines []string) {
 	note("foldWidth", replaced.FoldWidth, restored.FoldWidth)
 	note("logPredictions", replaced.LogPredictions, restored.LogPredictions)
 	note("noCustomers", replaced.NoCustomers, restored.NoCustomers)
-	note("replaceGroups", replaced.ReplaceGroups, restored.ReplaceGroups)
 	if replaced.SplitBy != restored.SplitBy {
 		lines = append(lines, "it has another splitBy")
 	}

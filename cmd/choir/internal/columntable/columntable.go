@@ -167,7 +167,6 @@ func (c *Column) describe(s *schemas.Schema, own *schemas.Column, counts map[str
 	add(own.Open && has[Input], "other values count as missing")
 	add(own.Remarks, "remarks are missing values")
 	add(own.Inherit, "inherited")
-	add(own.Group && s.ReplaceGroups, "a later file replaces its rows")
 	c.Detail = strings.Join(details, ", ")
 }
 

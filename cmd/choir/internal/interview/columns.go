@@ -67,7 +67,7 @@ func (v *interview) askTime() ([]Flag, error) {
 }
 
 func (v *interview) askKey() ([]Flag, error) {
-	if v.current.Table.Events { // exports of events may overlap without a key
+	if v.current.Table.Events { // events are recognised without a key
 		return nil, nil
 	}
 	q := question{text: "Which columns identify a row, also in later exports?", words: none,
@@ -83,7 +83,7 @@ func (v *interview) askKey() ([]Flag, error) {
 	return v.askRole(columntable.Key, "key", q)
 }
 
-// askGroup asks only if there is no key, because the group then lets exports overlap.
+// askGroup asks only if there is no key, because the group then identifies a record.
 func (v *interview) askGroup() ([]Flag, error) {
 	if v.current.Table.Named(columntable.Key) != nil || v.current.Table.Events {
 		return nil, nil

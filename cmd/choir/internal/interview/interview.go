@@ -36,6 +36,8 @@ type Config struct {
 	Given     func(flag string) bool
 	Label     string   // the value of --label
 	Confirmed []string // the columns that need no question
+	// AskExports is true if the command has --exports, and was not given it.
+	AskExports bool
 	// Draft drafts the schema with further flags, and prints nothing.
 	Draft func([]Flag) (Draft, error)
 }
@@ -61,7 +63,8 @@ func Run(ctx context.Context, c Config) ([]Flag, error) {
 			return nil, err
 		}
 	}
-	return v.flags, nil
+	exports, err := v.askExports() // does not change the draft
+	return append(v.flags, exports...), err
 }
 
 // start reads the files, and lists their columns by number.

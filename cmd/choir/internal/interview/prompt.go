@@ -15,6 +15,9 @@ import (
 	"choir.example/internal/usererr"
 )
 
+var errInputEnded = usererr.Usage("the input ended before the last question",
+	"run the command in a terminal, or replace --interactive with flags such as --label")
+
 // prompt reads answers line by line.
 type prompt struct {
 	in          *bufio.Reader
@@ -65,8 +68,7 @@ func (p prompt) readLine() (string, error) {
 		return "", errors.New("interrupted")
 	case line := <-lines:
 		if line == "" {
-			return "", usererr.Usage("the input ended before the last question",
-				"run the command in a terminal, or replace --interactive with flags such as --label")
+			return "", errInputEnded
 		}
 		return strings.TrimSpace(line), nil
 	}

@@ -31,8 +31,8 @@ func (s *Submission) checkWindow() error {
 	return jobspec.Declare(s.Spec).CheckJudged(s.Spec, s.file.Validation != "")
 }
 
-// checkGroups rejects a private job that nodes would decline because of replaceGroups, which the
-// JobSpec does not hold.
+// checkGroups rejects a private job that nodes would decline because their table has order numbers
+// but no key. The JobSpec does not hold the key.
 func (s *Submission) checkGroups() error {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || !mechanism.DPSGD(settings.Privacy) || s.schema == nil {

@@ -229,7 +229,7 @@ func (s stoppedStore) Import(
 	if err != nil {
 		return node.Imported{}, err
 	}
-	src.Overlap = s.policy.Overlap(src.Overlap)
+	src.OnlyEqualOverlaps = (s.policy.Protect != "" || s.policy.Epsilon > 0) && s.policy.User == ""
 	return table.Import(ctx, file, src)
 }
 
@@ -240,7 +240,7 @@ func (s stoppedStore) ImportIDX(
 	if err != nil {
 		return node.Imported{}, err
 	}
-	src.Overlap = s.policy.Overlap(src.Overlap)
+	src.OnlyEqualOverlaps = (s.policy.Protect != "" || s.policy.Epsilon > 0) && s.policy.User == ""
 	return table.ImportIDX(ctx, io.LimitReader(images, length), labels, src)
 }
 
@@ -273,7 +273,7 @@ func (s stoppedStore) ChangeUnavailable(
 func (s stoppedStore) DryRun(
 	ctx context.Context, schema *schemas.Schema, file, labels io.Reader, src node.Source,
 ) (node.Imported, error) {
-	src.Overlap = s.policy.Overlap(src.Overlap)
+	src.OnlyEqualOverlaps = (s.policy.Protect != "" || s.policy.Epsilon > 0) && s.policy.User == ""
 	return s.tables.DryRun(ctx, s.name, schema, file, labels, src)
 }
 

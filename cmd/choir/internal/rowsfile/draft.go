@@ -76,7 +76,6 @@ func Draft(t *cli.Terminal, from SchemaSource) (*Drafted, error) {
 // commentChoices for `guessed`.
 func (from SchemaSource) finish(t *cli.Terminal, d *infer.Draft, guessed string) {
 	d.Schema.LogPredictions = schemas.CanLogPredictions(d.Schema)
-	d.Schema.ReplaceGroups = infer.ReplacesGroups(d.Schema)
 	commentChoices(d, guessed)
 	from.printGaps(t, d)
 	markShareable(t, d.Schema)
@@ -214,9 +213,6 @@ func (w *draftWriter) schema(d *infer.Draft) {
 	} else if s.LogPredictions {
 		w.line("logPredictions: ", true, "keep each key's first prediction and its inputs on the node, "+
 			"to score it against the outcome")
-	}
-	if s.ReplaceGroups {
-		w.line("replaceGroups: ", true, schemas.ReplaceGroupsEffect(s)+", so exports may overlap")
 	}
 	if s.Image != nil {
 		w.line("image: ", s.Image, "")

@@ -52,7 +52,7 @@ func shopEvents() string {
 // hasRoles returns patterns for the table of columns. An empty name means that no column has the
 // role.
 func hasRoles(item, when, session, customer, event, search, purchase string) draftCase {
-	c := draftCase{want: all("baskets: true", "replaceGroups: true", purchase),
+	c := draftCase{want: all("baskets: true", purchase),
 		not: all("warning", "skip", "secret", "group:", "key:", "quantity:", "--key", "encoder")}
 	for role, name := range map[string]string{"label": item, "time": when, "session": session,
 		"customer": customer, "event": event, "search": search} {

@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/columntable"
 	"choir.example/internal/data/infer"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/workflow/tryout/leakage"
 )
@@ -77,7 +78,7 @@ func commentChoices(d *infer.Draft, guessed string) {
 	}
 	if keys := schemas.NewKeys(s); keys != nil {
 		comment(keys.Columns()[0],
-			"a later row with the same key replaces the stored one, so exports may overlap")
+			"a later row with the same key updates the stored one")
 	}
 	for _, owner := range ownerNames(s) {
 		comment(owner, "choir data show and choir data erase use this column to find a customer's rows")
@@ -95,17 +96,9 @@ func (from SchemaSource) printGaps(t *cli.Terminal, d *infer.Draft) {
 	if slices.ContainsFunc(s.Columns, hashesText) && from.Encoder == "" {
 		notes = append(notes, "texts are read as "+encoderAdvice(d))
 	}
-	switch updates := s.Keyed() || s.ReplaceGroups && schemas.GroupIndex(s) >= 0; {
-	case !updates && s.LabelDelay != "":
-		fmt.Fprintln(t.Err, "warning: without a key, a later export cannot update the outcome of a "+
-			"stored row, which a label delay relies on; pass --key COLUMN, or import only final outcomes "+
-			"and then run choir data complete --until DATE")
-	case !schemas.MergesFiles(s) && from.Key == nil:
-		notes = append(notes, "the schema has no key, so later exports must not overlap; choose one "+
-			"with --key")
-	case !updates && from.Key == nil && !schemas.IsEventLog(s):
-		notes = append(notes, "the schema has no key, so equal rows of different files count as one; "+
-			"choose one with --key")
+	if !records.KindOf(s).HasID() && from.Key == nil && !schemas.IsEventLog(s) {
+		notes = append(notes, "the schema has no key or order number, so later exports are matched "+
+			"with the stored rows by their values; choose one with --key or --group")
 	}
 	if ownerNames(s) == nil && from.Owner != infer.None && !s.NoCustomers &&
 		schemas.SessionColumn(s) == nil {

@@ -16,9 +16,10 @@ import (
 )
 
 // Interview asks about the columns of the shops' files or, without shops, of from.File. It applies
-// the answers to `from`, and returns the message with which the command should end.
+// the answers to `from` and to `exports`, which is nil if the command lacks that flag. It returns
+// the message with which the command should end.
 func (from *SchemaSource) Interview(
-	ctx context.Context, t *cli.Terminal, shops []shopsfile.Shop,
+	ctx context.Context, t *cli.Terminal, shops []shopsfile.Shop, exports *ExportsFlag,
 ) (ending string, err error) {
 	if from.Schema != "" {
 		return "", usererr.Usage("--interactive drafts a schema, so it cannot be combined with --schema",
@@ -31,6 +32,7 @@ func (from *SchemaSource) Interview(
 	}
 	flags, err := interview.Run(ctx, interview.Config{In: os.Stdin, Out: t.Err, Given: from.has,
 		Label: from.Draft.Label, Confirmed: append(from.Confirmed(), from.Ignore...),
+		AskExports: exports != nil && exports.Exports == "",
 		Draft: func(flags []interview.Flag) (interview.Draft, error) {
 			return from.with(flags).draftQuietly(shops)
 		}})
@@ -38,6 +40,11 @@ func (from *SchemaSource) Interview(
 		return "", err
 	}
 	*from = from.with(flags)
+	for _, f := range flags {
+		if f.Name == "exports" {
+			exports.Exports = f.Value
+		}
+	}
 	fmt.Fprintln(t.Err)
 	return "\nTo repeat this without questions, run:\n  " + interview.Command(t.Args, flags) + "\n", nil
 }

@@ -14,9 +14,10 @@ func TestAFileDoesNotReplaceTheEventsOfASession(t *testing.T) {
 		}))
 	}
 	checkDrafts(t, map[string]draftCase{
-		"orders": {files: file("order_id"), label: "back", want: all("order_id, group", "replaceGroups")},
+		"orders": {files: file("order_id"), label: "back", want: all("order_id, group"),
+			not: all("replaceGroups")},
 		"sessions": {files: file("session_id"), label: "back",
-			want: all("session_id, group", "must not overlap"), not: all("replaceGroups")},
+			want: all("session_id, group")},
 	})
 }
 

@@ -54,7 +54,7 @@ func TestDraftRecognisesPurchaseLogs(t *testing.T) {
 			flags: DraftFlags{Baskets: true, Ignore: all("ordered_at")}},
 		"forced personal data": {label: "what", flags: forced, refusal: "e-mail addresses",
 			files: sales("customer_id", "what", func(i int) string { return fmt.Sprint(i%31, "a@b.com") })},
-		"notes": {files: sales("customer_id", "sku", teas), wantJoint: all("replaceGroups: true"),
+		"notes": {files: sales("customer_id", "sku", teas),
 			want: all("\nquantity +quantity", "note: [36] rows have no customer",
 				`\nstatus +cancelled .* purchases: "paid", "lost"\n`)},
 	})

@@ -36,7 +36,7 @@ func linesFile(columns string) string {
 func TestDraftsSumLines(t *testing.T) {
 	for _, c := range []struct{ columns, by, step, keep, want, not string }{
 		{columns: "order_id time customer_id item title shelf promo units", by: "item",
-			want: "step: 1d, totals: true}|replaceGroups|logPredictions|splitBy: 1d|name: shelf|" +
+			want: "step: 1d, totals: true}|logPredictions|splitBy: 1d|name: shelf|" +
 				"--keep promo|--keep title|count as 0|part: weekday",
 			not: "key: true|min:|tea1|sku1|part: hour|leakage|warning|zone:"},
 		{columns: "order_id line time item units", by: "node,item",

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/records"
 	"choir.example/internal/present/names"
 )
 
@@ -41,6 +42,9 @@ type Shop struct {
 	// selects the shop's rows in a combined file that several shops share; omit it if the whole
 	// file belongs to this shop
 	Rows *readers.Filter `json:"rows,omitempty" yaml:"rows"`
+	// what each of the shop's exports holds: complete, orders or rows; see --exports of choir data
+	// import
+	Exports records.Exports `json:"exports,omitempty" yaml:"exports"`
 }
 
 // Read returns the shops in dir's shops.yaml, with their file paths resolved against dir.
@@ -97,6 +101,9 @@ func (s Shop) check() error {
 	}
 	if s.File == "" {
 		return fmt.Errorf("%s has no file", s.Name)
+	}
+	if err := s.Exports.Check(); err != nil {
+		return err
 	}
 	_, _, err := readers.Configure(s.Read)
 	return err

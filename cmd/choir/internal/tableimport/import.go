@@ -40,13 +40,9 @@ type Command struct {
 	Labels string `help:"The IDX file of labels. FILE is then the IDX file of images." placeholder:"FILE" type:"path" group:"Data file format:"`
 	rowsfile.Flags
 	rowsfile.BadRowsFlag
+	SourceFlags
 
-	AllowOverlap bool `help:"For a table without a key: import the file even if it repeats earlier rows. A node with a privacy policy otherwise rejects such a file." group:"Data validation:"`
-	DryRun       bool `help:"Show what the import would do, or why it would be rejected, without changing anything."`
-
-	// RefuseOverlap makes the import reject a file that repeats rows of earlier imports. This
-	// applies even if the node has no privacy policy.
-	RefuseOverlap bool `kong:"-"`
+	DryRun bool `help:"Show what the import would do, or why it would be rejected, without changing anything."`
 
 	// PositiveTable, if set, is the only matching table to which the Positive option applies.
 	PositiveTable string `kong:"-"`
@@ -69,10 +65,10 @@ ranges, and the result lists them. Extra columns and rows without an outcome are
 optional columns may be missing. With labelDelay, rows are stored until their outcome is known; see
 docs/how-to/order-exports.md.
 
-If the schema has a key, the import is an upsert: unchanged rows are skipped, and changed rows are
-replaced. With replaceGroups, rows are recognised by their order and time instead. Otherwise all
-rows are added: only an identical file is skipped, and an overlap with earlier rows causes a
-warning. See docs/how-to/keys.md.
+Exports may overlap. A file adds new records and updates those that it repeats. A record is the rows
+with one key; else those with one order number and day; else those of one day. A file is refused if
+it lacks stored rows of its period and --exports was never given, if it looks like another till's,
+or if it is older and would undo changes. See docs/how-to/keys.md.
 
 Formats: csv has a header line; jsonl has one JSON object per line; text has a label, a tab and a
 text on each line; idx is the format of MNIST. Parquet and .xlsx files are detected from their
@@ -161,10 +157,8 @@ func (c *Command) source() (node.Source, error) {
 	if c.File == "-" {
 		src.Name = "standard input"
 	}
-	if c.AllowOverlap {
-		src.Overlap = store.OverlapAllow
-	} else if c.RefuseOverlap {
-		src.Overlap = store.OverlapRefuse
+	if err := c.applyTo(&src); err != nil {
+		return src, err
 	}
 	idx, err := c.isIDX()
 	switch {
@@ -303,22 +297,12 @@ func (c *Command) load(
 	if ctx.Err() != nil {
 		return errors.New("interrupted; nothing was imported")
 	}
-	if err != nil {
+	if IsConflict(err) {
+		return usererr.WithHint(err, "nothing was imported; "+conflictHint(err, schema))
+	} else if err != nil {
 		return importHint(cmp.Or(rowsfile.PipeError(file), err))
 	}
 	rowsfile.PrintSkipped(t, got.Skipped)
-	if got.Skipped.NoOutcome > 0 && !schemas.MergesFiles(schema) && !got.EventLog {
-		fmt.Fprintln(t.Err, "note: rows without an outcome were skipped. If you import them later from "+
-			"a new export, the other rows will be duplicated; to prevent this, set key: true on the "+
-			"column that identifies a row")
-	}
-	if got.TableWaiting > 0 && schema.LabelDelay == "" && !schema.Keyed() && !schema.ReplaceGroups {
-		fmt.Fprintln(t.Err, "note: a later export cannot update the pending rows; set key: true on the "+
-			"column that identifies a row")
-	}
-	if got.Overlap != "" {
-		fmt.Fprintln(t.Err, "warning:", got.Overlap)
-	}
 	return c.report(ctx, t, h, schema.Name, got)
 }
 
@@ -409,7 +393,7 @@ func importHint(err error) error {
 		hint = "the file is valid, but the node needs more memory or disk space; provide it and import " +
 			"the file again"
 	case errors.Is(err, store.ErrOverlap):
-		hint = "to import the file anyway, use --allow-overlap"
+		hint = "give the table a key; see docs/how-to/keys.md"
 	case errors.Is(err, store.ErrRepeatedKey):
 		hint = "if no single column is unique, use a key of several columns; see docs/how-to/keys.md"
 	case hint != "":

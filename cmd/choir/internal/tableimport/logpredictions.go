@@ -12,8 +12,6 @@ import (
 	"choir.example/internal/job/tablespec"
 )
 
-const keptSetting = "note: the table keeps %s: %v; to change that, run choir data schema FILE\n"
-
 // keepLogSetting returns schema with the table's LogPredictions setting (`logs`). A routine import
 // or a new invitation must neither start a prediction log nor delete one.
 func keepLogSetting(
@@ -30,7 +28,8 @@ func keepLogSetting(
 		}
 		schema, _ = schema.Join(declared)
 	}
-	fmt.Fprintf(w, keptSetting, "logPredictions", logs)
+	fmt.Fprintf(w, "note: the table keeps logPredictions: %v; to change that, run choir data schema "+
+		"FILE\n", logs)
 	schema.LogPredictions = logs && canLog()
 	return schema, nil
 }

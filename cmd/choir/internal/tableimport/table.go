@@ -21,7 +21,7 @@ type TableFlag struct {
 	Table string `help:"The table to use. Required if the node has several tables, unless a schema or an imported file's columns identify it." placeholder:"NAME"`
 
 	// OwnSchema lets a schema that only widens a table also mark its existing columns as shareable,
-	// and change logPredictions and replaceGroups.
+	// and change logPredictions.
 	OwnSchema bool `kong:"-"`
 }
 
@@ -110,10 +110,7 @@ func (f TableFlag) setSchema(
 		if err != nil {
 			return nil, err
 		}
-		if widen && !f.OwnSchema && schema.ReplaceGroups != held.ReplaceGroups {
-			fmt.Fprintf(t.Err, keptSetting, "replaceGroups", held.ReplaceGroups)
-			schema.ReplaceGroups = held.ReplaceGroups
-		}
+		schema.ReplaceGroups = held.ReplaceGroups // has no effect, so it must not change the digest
 	}
 	schema = zoneFor(t.Err, all, name, schema)
 	if err := sendSchema(ctx, t.Err, h, schema); errors.Is(err, store.ErrWhichTable) {

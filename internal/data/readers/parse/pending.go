@@ -62,12 +62,8 @@ func (p *pendingRows) warnings(file string, s *schemas.Schema) []string {
 	if n := p.unlisted[""]; n > 0 {
 		all = append(all, "others ("+format.Count(n, "row")+")")
 	}
-	again := "import the rows again"
-	if !schemas.MergesFiles(s) {
-		again = "delete and repeat the import"
-	}
 	return []string{fmt.Sprintf("%s: column %s: unlisted values count as pending: %s; add each to "+
 		"oneOf (yes), noneOf (no) or pending in the schema file; on a node, then run choir data schema "+
-		"FILE and %s. Until then, a stored row keeps its earlier outcome", file, s.Label,
-		strings.Join(all, ", "), again)}
+		"FILE and import the rows again. Until then, a stored row keeps its earlier outcome", file,
+		s.Label, strings.Join(all, ", "))}
 }

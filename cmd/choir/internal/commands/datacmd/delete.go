@@ -25,16 +25,17 @@ type deleteCommand struct {
 
 // Help returns the detailed text for --help.
 func (deleteCommand) Help() string {
-	return `Destroys the encryption key of the imported rows, so that any remnants on the disk, or in a copy of
-the disk, are unreadable. Earlier backups still contain the rows.
+	return `Destroys the rows that no other import contained, together with their encryption key, so that any
+remnants on the disk, or in a copy of the disk, are unreadable. Earlier backups still contain the
+rows. Rows that the import changed or removed are not restored.
 
 Example: choir data delete 3f9a01bc --yes`
 }
 
 // Run deletes an import.
 func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
-	if err := cli.Confirm(t, c.Yes, "delete import "+c.ID+" and destroy its "+
-		"encryption key?"); err != nil {
+	if err := cli.Confirm(t, c.Yes, "delete import "+c.ID+" and destroy the rows that no other "+
+		"import contained?"); err != nil {
 		return err
 	}
 	h, done, err := c.OpenData(ctx, t)
@@ -52,7 +53,12 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, removed)
 	}
-	_, err = fmt.Fprintf(t.Out, "deleted import %s: %s from %s\n", removed.ID,
-		format.Count(removed.Rows, "row"), removed.File)
+	text := fmt.Sprintf("deleted import %s: %s from %s", removed.ID,
+		format.Count(removed.Rows-removed.Shared, "row"), removed.File)
+	if removed.Shared > 0 {
+		text += fmt.Sprintf("; kept %s that another import also contained",
+			format.Count(removed.Shared, "row"))
+	}
+	_, err = fmt.Fprintln(t.Out, text)
 	return err
 }

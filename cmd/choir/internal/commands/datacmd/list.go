@@ -103,18 +103,7 @@ func printData(
 	if out.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"imports": imports, "tables": tables})
 	}
-	// Omit the first column (TABLE) if all imports belong to one table. `from` is the index of the
-	// first column to print.
-	from := 1
-	if len(imports) > 0 && imports[0].Table != imports[len(imports)-1].Table {
-		from = 0
-	}
-	tab := cli.NewTable([]string{"TABLE", "IMPORT", "FILE", "TIME", "ROWS", "TRAIN", "VALIDATION",
-		"TEST", "SKIPPED", "SHA-256"}[from:]...)
-	for _, i := range imports {
-		tab.Add([]any{i.Table, i.ID, i.File, i.Time.UTC().Format(time.RFC3339), i.Rows, i.Train,
-			i.Validation, i.Held, i.Skipped, i.Digest[:min(len(i.Digest), 16)]}[from:]...)
-	}
+	tab := importsTable(imports)
 	none := "no imports"
 	if slices.ContainsFunc(tables, func(t store.Table) bool { return t.Damaged != "" }) {
 		none = "the imports of a damaged table cannot be listed"
@@ -131,4 +120,24 @@ func printData(
 		}
 	}
 	return nil
+}
+
+// importsTable has a TABLE column only if there are several tables, and a SOURCE column only if an
+// import names its source.
+func importsTable(imports []tableImport) *cli.Table {
+	header := []string{"TABLE", "IMPORT", "FILE", "TIME", "ROWS", "TRAIN", "VALIDATION", "TEST",
+		"SKIPPED", "SHA-256", "SOURCE"}
+	from, to := 1, len(header)-1
+	if len(imports) > 0 && imports[0].Table != imports[len(imports)-1].Table {
+		from = 0
+	}
+	if slices.ContainsFunc(imports, func(i tableImport) bool { return i.Source != "" }) {
+		to++
+	}
+	tab := cli.NewTable(header[from:to]...)
+	for _, i := range imports {
+		tab.Add([]any{i.Table, i.ID, i.File, i.Time.UTC().Format(time.RFC3339), i.Rows, i.Train,
+			i.Validation, i.Held, i.Skipped, i.Digest[:min(len(i.Digest), 16)], i.Source}[from:to]...)
+	}
+	return tab
 }

@@ -157,9 +157,6 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if schemas.LogsPredictions(schema) {
 		fmt.Fprintln(t.Out, "logPredictions: true; the node keeps each key's first prediction")
 	}
-	if schemas.MergesLines(schema) {
-		fmt.Fprintln(t.Out, "replaceGroups: true; "+schemas.ReplaceGroupsEffect(schema))
-	}
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+
 			"imported")
@@ -187,7 +184,7 @@ func (c *schemaCommand) draftFile(ctx context.Context, t *cli.Terminal) error {
 		Flags: &c.Flags, DraftFlags: c.DraftFlags, NoCustomers: c.NoCustomers,
 		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy}}
 	if c.Interactive {
-		ending, err := from.Interview(ctx, t, nil)
+		ending, err := from.Interview(ctx, t, nil, nil)
 		if err != nil {
 			return err
 		}

@@ -19,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/data/infer"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
@@ -40,9 +41,10 @@ type Command struct {
 	Encoder string   `help:"Name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
 	Seed    uint64   `help:"Random seed for splitting the rows and for training." placeholder:"N"`
 
-	Interactive bool `help:"Ask for the label, the key, the customer and the inputs that can change, and print the equivalent command. Recommended for your own files."`
+	Interactive bool `help:"Ask for the label, the key, the customer, the inputs that can change and what exports hold, and print the equivalent command. Recommended for your own files."`
 	DryRun      bool `help:"Print the table of columns, and stop before training. Nothing is written."`
 	rowsfile.DraftFlags
+	rowsfile.ExportsFlag
 	Format string `help:"Format of the files: csv, jsonl or text. Default: detected automatically. Parquet and .xlsx are always detected." enum:"csv,jsonl,text," default:"" group:"Data file format:"`
 	rowsfile.Flags
 }
@@ -64,7 +66,7 @@ The command writes a directory that you can run with choir up:
 
   schema.yaml  describes the columns; review its comments
   job.yaml     a job that trains the best model every day
-  shops.yaml   each shop's file and format options
+  shops.yaml   each shop's file, format options and --exports
   report.html  the results, with charts
 
 docs/reference/try.md explains the metrics and the keys of -o json.
@@ -102,7 +104,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	from := c.source(t, out)
 	if c.Interactive {
-		ending, err := from.Interview(ctx, t, shops)
+		ending, err := from.Interview(ctx, t, shops, &c.ExportsFlag)
 		if err != nil {
 			return err
 		}
@@ -140,6 +142,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 		chain.Shops = shopsfile.Split(chain.Shops[0], c.NodesBy, groups)
 		printShopNames(t, chain.Shops)
+	}
+	for i := range chain.Shops {
+		chain.Shops[i].Exports = records.Exports(c.Exports)
 	}
 	if err := writeFiles(out, chain, r); err != nil {
 		return err

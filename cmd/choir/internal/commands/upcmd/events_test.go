@@ -12,7 +12,6 @@ func TestTermsAndExampleOfAnEventLog(t *testing.T) {
 unit: row
 label: sku
 baskets: true
-replaceGroups: true
 columns:
 - {name: at, kind: time, required: true}
 - {name: visit, session: true}

@@ -18,10 +18,10 @@ import (
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/records"
 	"choir.example/internal/present/format"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
-	"choir.example/node/store"
 )
 
 // importRows applies the schema to each shop's node and imports the shop's file, unless that has
@@ -191,7 +191,7 @@ func (j *folderJob) importIfNew(
 	case err != nil:
 		return usererr.FileError("data file", err)
 	case reimport, same && read != had.Read && !initial.hasLaterImport(had.Rows):
-		err = j.importFile(ctx, s, had.optionsFor(file, read), s.Rows)
+		err = j.importFile(ctx, s, &had, had.optionsFor(file, read), s.Rows)
 	case same:
 		return j.applyEdits(ctx, s, had)
 	case slices.Contains(initial.files, rows) && (had.Rows == unknownRows || read == had.Read):
@@ -200,7 +200,7 @@ func (j *folderJob) importIfNew(
 	case had.Rows == unknownRows:
 		j.warn(j.unknownFileWarning(s))
 	default:
-		err = j.importFile(ctx, s, had.optionsFor(file, read), s.Rows)
+		err = j.importFile(ctx, s, &had, had.optionsFor(file, read), s.Rows)
 	}
 	if err != nil {
 		return err
@@ -214,8 +214,8 @@ func (j *folderJob) importIfNew(
 }
 
 // applyEdits handles a shop whose entry in shops.yaml has changed but whose data file has not. If
-// the shop's row filter lists new values, it imports the rows with those values. It does not import
-// the other rows again, because the node's copies of them may have been corrected in the meantime.
+// the shop's row filter lists new values, it imports the rows with those values, unless that could
+// undo a later import.
 func (j *folderJob) applyEdits(ctx context.Context, s *shop, had importState) error {
 	now, old := had, had.Imported
 	now.Read = j.readOptions(s)
@@ -232,11 +232,17 @@ func (j *folderJob) applyEdits(ctx context.Context, s *shop, had importState) er
 		if len(added.Values) == 0 {
 			break
 		}
-		if err := j.importFile(ctx, s, j.readOptions(s), added); err != nil {
-			return err
-		}
 		now.Imported = &readers.Filter{Column: old.Column,
 			Values: slices.Concat(old.Values, added.Values)}
+		if err := j.importAdded(ctx, s, &now, added); err != nil {
+			return err
+		}
+	}
+	if s.Exports != now.Exports {
+		now.Exports, now.ExportsPending = s.Exports, s.Exports != ""
+		if now.ExportsPending {
+			j.warn(j.pendingExportsWarning(s))
+		}
 	}
 	if j.readOptions(s) != had.Read {
 		j.warn(j.editedKeyWarning(s, "read"))
@@ -245,6 +251,23 @@ func (j *folderJob) applyEdits(ctx context.Context, s *shop, had importState) er
 		return nil
 	}
 	return j.saveImportState(s, now)
+}
+
+// importAdded imports the rows of the values that were added to a shop's filter. now.Imported lists
+// them together with the earlier values.
+func (j *folderJob) importAdded(
+	ctx context.Context, s *shop, now *importState, added *readers.Filter,
+) error {
+	if j.initial[s.Name].hasLaterImport(now.Rows) {
+		j.warn(j.editedKeyWarning(s, "rows"))
+		return nil
+	}
+	if s.Exports != records.Rows { // on their own, these rows would be an export that lacks all others
+		added = now.Imported
+	}
+	err := j.importFile(ctx, s, now, now.Read, added)
+	now.Rows = added.Digest(now.File)
+	return err
 }
 
 // editedKeyWarning returns a warning that a setting in shops.yaml has changed, but that the change
@@ -288,23 +311,25 @@ func (j *folderJob) importCommand(
 	s *shop, read dialects.Options, rows *readers.Filter,
 ) *tableimport.Command {
 	c := &tableimport.Command{Flag: j.nodeFlag(s), File: s.File, Format: read.Format,
-		Flags: rowsfile.FlagsFor(read), Filter: rows, RefuseOverlap: true}
+		Flags: rowsfile.FlagsFor(read), Filter: rows}
 	c.Table = j.schema.Name
 	return c
 }
 
+// importFile imports the rows of a shop's file that match a filter. It notes in `had` that the table
+// has received the shop's `exports` setting.
 func (j *folderJob) importFile(
-	ctx context.Context, s *shop, read dialects.Options, rows *readers.Filter,
+	ctx context.Context, s *shop, had *importState, read dialects.Options, rows *readers.Filter,
 ) error {
-	err := j.importCommand(s, read, rows).Run(ctx, stderrTerminal(j.t))
-	if errors.Is(err, store.ErrOverlap) {
-		return usererr.WithHint(err, fmt.Sprintf("nothing was imported, because the table has no key "+
-			"and the overlapping rows would be duplicated. If the file replaces an earlier file: (1) find "+
-			"the earlier import's ID with choir data list --node %s; (2) run choir data delete --node "+
-			"%[1]s ID; (3) run choir data import --node %[1]s FILE",
-			j.target(s)))
+	c := j.importCommand(s, read, rows)
+	c.Exports = string(had.newExports(s))
+	if err := c.Run(ctx, stderrTerminal(j.t)); tableimport.IsConflict(err) {
+		return j.conflictHint(s, err)
+	} else if err != nil {
+		return err
 	}
-	return err
+	had.Exports, had.ExportsPending = s.Exports, false
+	return nil
 }
 
 // stderrTerminal returns a copy of t that sends standard output to standard error.

@@ -55,7 +55,8 @@ func (j invitedJob) table() (*schemas.Schema, error) {
 // setTable stores the job's schema without its comments, which may quote values from rows.
 func (j *invitedJob) setTable(table schemas.Schema, devices bool) error {
 	table.LogPredictions = schemas.LogsPredictions(&table) && !devices
-	table.ReplaceGroups, table.NoCustomers = table.ReplaceGroups && !devices, false
+	table.NoCustomers = false
+	table.ReplaceGroups = false // has no effect
 	j.Optional = tablespec.CutOptional(&table)
 	text, err := rowsfile.SchemaText(&table)
 	j.Schema = string(text)

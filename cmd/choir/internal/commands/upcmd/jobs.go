@@ -45,6 +45,9 @@ func (d *deployment) readJobs(ctx context.Context) error {
 		if err := j.readJob(ctx); err != nil {
 			return err
 		}
+		if err := j.checkExports(); err != nil {
+			return err
+		}
 		for _, other := range d.jobs {
 			if err := j.checkBeside(other); err != nil {
 				return err

@@ -17,6 +17,8 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/fedavg"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
@@ -36,6 +38,7 @@ type JoinCommand struct {
 	DryRun     bool   `help:"Only print the invitation's terms."`
 	Peers      string `help:"Pin the other parties' keys: train only with the nodes whose fingerprints this file lists. You can write the file after joining." placeholder:"FILE"`
 	rowsfile.Flags
+	rowsfile.ExportsFlag
 	MoveFlags
 }
 
@@ -62,8 +65,8 @@ Example: choir join east.invite east.csv`
 
 // Run enrols this machine and runs its node until ctx is cancelled.
 func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
-	if c.File == "" && c.Flags != (rowsfile.Flags{}) {
-		return usererr.Usage("format options require a data file",
+	if c.File == "" && (c.Flags != rowsfile.Flags{} || c.Exports != "") {
+		return usererr.Usage("--exports and format options require a data file",
 			"add the file to this command, or pass the options to choir data import later")
 	}
 	if h, ok := readMoveHeader(c.Invitation); ok {
@@ -77,6 +80,9 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	switch {
 	case err != nil:
 		return err
+	case c.Exports == string(records.Complete) && stated.Policy.Protect == fedavg.ProtectExample:
+		return usererr.WithHint(fmt.Errorf("--exports complete cannot be used with a private job: %w",
+			errCompleteExports), "pass --exports orders or --exports rows")
 	case c.DryRun && c.JSON():
 		return cli.PrintJSON(t.Out, stated)
 	case c.DryRun:

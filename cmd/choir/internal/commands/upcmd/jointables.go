@@ -2,7 +2,6 @@ package upcmd
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -17,7 +16,6 @@ import (
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -118,7 +116,7 @@ func (c *JoinCommand) detectFormat(m *member) rowsfile.Flags {
 func (c *JoinCommand) importFile(ctx context.Context, m *member, flags rowsfile.Flags) error {
 	m.progress.printf("importing %s", c.File)
 	rows := tableimport.Command{Flag: localnode.Flag{Config: m.configPath()}, File: c.File,
-		Flags: flags, RefuseOverlap: true}
+		Flags: flags, SourceFlags: tableimport.SourceFlags{ExportsFlag: c.ExportsFlag}}
 	first, err := m.table()
 	if err != nil {
 		return err
@@ -129,9 +127,9 @@ func (c *JoinCommand) importFile(ctx context.Context, m *member, flags rowsfile.
 		rows.Table = first.Name
 	}
 	err = rows.Run(ctx, stderrTerminal(m.t))
-	if errors.Is(err, store.ErrOverlap) {
+	if tableimport.IsConflict(err) {
 		return usererr.WithHint(err, "nothing was imported; run choir join without the data file, and "+
-			"check the earlier imports with choir data list")
+			"import the file with choir data import")
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/records"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
@@ -88,6 +89,10 @@ type importState struct {
 	// that matches the rows imported so far.
 	File     string          `json:"file,omitempty"`
 	Imported *readers.Filter `json:"imported,omitempty"`
+	// Exports is the setting that shops.yaml had at the last start. ExportsPending is true if no
+	// import has passed it to the table yet.
+	Exports        records.Exports `json:"exports,omitempty"`
+	ExportsPending bool            `json:"exports_pending,omitempty"`
 	// Lost is true if the table was lost and has not yet been restored or refilled by an import.
 	Lost bool `json:"lost,omitempty"`
 }

@@ -54,7 +54,7 @@ func (t *terms) describeReleases(table *schemas.Schema) []string {
 	return lines
 }
 
-// describeImports says what the job's table holds back, stores or replaces.
+// describeImports says what the job's table holds back or stores.
 func describeImports(table *schemas.Schema) (lines []string) {
 	if label := table.LabelColumn(); schemas.HasPending(label) {
 		lines = append(lines, "rows with a pending label are stored, but do not train ("+
@@ -64,9 +64,6 @@ func describeImports(table *schemas.Schema) (lines []string) {
 		if schemas.KeepsID(&c) {
 			lines = append(lines, "the ids in "+c.Name+" are stored to name forecasts, and stay on this node")
 		}
-	}
-	if schemas.MergesLines(table) {
-		lines = append(lines, schemas.ReplaceGroupsEffect(table))
 	}
 	return lines
 }

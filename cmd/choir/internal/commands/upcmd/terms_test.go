@@ -98,7 +98,7 @@ func TestTermsDiscloseThePredictionLog(t *testing.T) {
 }
 
 func TestInvitationsSendOptionalKeysSeparately(t *testing.T) {
-	table, err := invitedJob{Schema: `{name: t, unit: row, label: s, replaceGroups: true, columns: [
+	table, err := invitedJob{Schema: `{name: t, unit: row, label: s, columns: [
 		{name: id, group: true}, {name: gift, kind: boolean},
 		{name: s, oneOf: [lost], noneOf: [paid], pending: [open]}]}`}.table()
 	if err != nil {
@@ -108,7 +108,7 @@ func TestInvitationsSendOptionalKeysSeparately(t *testing.T) {
 	if err := j.setTable(*table, false); err != nil {
 		t.Fatal(err)
 	}
-	for key, want := range map[string]bool{"noneOf": false, "replaceGroups": false, "pending": true} {
+	for key, want := range map[string]bool{"noneOf": false, "pending": true} {
 		if strings.Contains(j.Schema, key) != want {
 			t.Errorf("wrong about %s: %s", key, j.Schema)
 		}
@@ -117,11 +117,29 @@ func TestInvitationsSendOptionalKeysSeparately(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := invitedJob{Schema: j.Schema}.table()
-	if err != nil || got.Digest() != table.Digest() || len(describeImports(got)) != 2 {
+	if err != nil || got.Digest() != table.Digest() || len(describeImports(got)) != 1 {
 		t.Errorf("the node applies %s, %v", j.Schema, err)
 	}
 	offered, err := tablespec.Of(table).Table(table.WithoutKeys())
 	if err != nil || offered.Digest() != table.Digest() {
 		t.Errorf("the job's settings give %v, %v", offered, err)
+	}
+}
+
+// Earlier releases wrote replaceGroups to invitations and job settings.
+func TestReplaceGroupsStaysInDigestsButIsNotShown(t *testing.T) {
+	j := invitedJob{Optional: tablespec.Optional{ReplaceGroups: true}, Schema: `{name: t, unit: row,
+		label: s, columns: [{name: id, group: true}, {name: gift, kind: boolean},
+		{name: s, kind: boolean}]}`}
+	table, err := j.table()
+	if err != nil || !table.ReplaceGroups || describeImports(table) != nil {
+		t.Fatalf("%+v, %v", table, err)
+	}
+	offered, err := tablespec.Of(table).Table(table.WithoutKeys())
+	if err != nil || offered.Digest() != table.Digest() {
+		t.Errorf("the job's settings give %v, %v", offered, err)
+	}
+	if err := j.prepareSchema(); err != nil || strings.Contains(j.Schema, "replaceGroups") {
+		t.Errorf("the node applies %s, %v", j.Schema, err)
 	}
 }
