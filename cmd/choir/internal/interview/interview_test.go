@@ -51,3 +51,24 @@ func TestEveryInputIsSettled(t *testing.T) {
 		t.Errorf("%s: %v", got, err)
 	}
 }
+
+func TestExportsAreAskedOnlyWhereTheyMatter(t *testing.T) {
+	dated := []columntable.Column{{Name: "at", Roles: []columntable.Role{columntable.Time}}}
+	for name, c := range map[string]struct {
+		table        columntable.Table
+		answer, want string
+	}{
+		"answered":     {columntable.Table{Columns: dated}, "maybe\nc\n", "choir --exports complete"},
+		"postponed":    {columntable.Table{Columns: dated}, "\n", "choir"},
+		"input ended":  {columntable.Table{Columns: dated}, "", "choir"},
+		"events":       {columntable.Table{Columns: dated, Events: true}, "c\n", "choir"},
+		"unidentified": {columntable.Table{}, "c\n", "choir"},
+	} {
+		v := &interview{Config: Config{Out: io.Discard, AskExports: true}, current: Draft{Table: &c.table},
+			prompt: prompt{in: bufio.NewReader(strings.NewReader(c.answer)), out: io.Discard}}
+		flags, err := v.askExports()
+		if got := Command(nil, flags); err != nil || got != c.want {
+			t.Errorf("%s: %s, %v", name, got, err)
+		}
+	}
+}

@@ -53,6 +53,7 @@ type Command struct {
 	// likelyTables holds the tables that the file seems to be meant for, if no flag names one. They
 	// record a rejection.
 	likelyTables []string
+	preview      *node.Imported // if not nil, receives the result
 }
 
 // Help returns the detailed help text.
@@ -201,6 +202,14 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.importToNode(ctx, t)
 }
 
+// Preview returns what importing the file into one table would do. It stores and prints nothing.
+func (c Command) Preview(ctx context.Context) (node.Imported, error) {
+	c.DryRun = true
+	c.preview = new(node.Imported)
+	err := c.importToNode(ctx, &cli.Terminal{Out: io.Discard, Err: io.Discard})
+	return *c.preview, err
+}
+
 func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error) {
 	src, err := c.source()
 	if err != nil {
@@ -303,6 +312,9 @@ func (c *Command) load(
 		return importHint(cmp.Or(rowsfile.PipeError(file), err))
 	}
 	rowsfile.PrintSkipped(t, got.Skipped)
+	if c.preview != nil {
+		*c.preview = got
+	}
 	return c.report(ctx, t, h, schema.Name, got)
 }
 

@@ -27,7 +27,7 @@ columns:
 	table, _ := j.table()
 	text := s.String() + postEventCommand(localnode.File{}, table)
 	for _, want := range []string{"actions (from at, visit, who, did, sku)",
-		"stay on the node (from sku, words)", "no search term", "not stored yet",
+		"stay on the node (from sku, words)", "no search term",
 		`-d '{"did":"view","sku":"a","visit":"example"}'`, "/v2/tables/t/rows"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in\n%s", want, text)

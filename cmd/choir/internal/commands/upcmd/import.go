@@ -18,7 +18,6 @@ import (
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
-	"choir.example/internal/data/records"
 	"choir.example/internal/present/format"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
@@ -214,8 +213,7 @@ func (j *folderJob) importIfNew(
 }
 
 // applyEdits handles a shop whose entry in shops.yaml has changed but whose data file has not. If
-// the shop's row filter lists new values, it imports the rows with those values, unless that could
-// undo a later import.
+// the shop's row filter lists new values, it imports the rows with those values.
 func (j *folderJob) applyEdits(ctx context.Context, s *shop, had importState) error {
 	now, old := had, had.Imported
 	now.Read = j.readOptions(s)
@@ -254,20 +252,25 @@ func (j *folderJob) applyEdits(ctx context.Context, s *shop, had importState) er
 }
 
 // importAdded imports the rows of the values that were added to a shop's filter. now.Imported lists
-// them together with the earlier values.
+// them together with the earlier values. On their own, these rows may look like an export that lacks
+// all others. The rows of all values are then imported, unless that could undo a later import.
 func (j *folderJob) importAdded(
 	ctx context.Context, s *shop, now *importState, added *readers.Filter,
 ) error {
-	if j.initial[s.Name].hasLaterImport(now.Rows) {
+	alone := j.importCommand(s, now.Read, added)
+	alone.Exports = string(now.newExports(s))
+	got, err := alone.Preview(ctx)
+	switch {
+	case err != nil && !tableimport.IsConflict(err):
+		return err
+	case err == nil && got.Removed == 0:
+		return j.importFile(ctx, s, now, now.Read, added)
+	case j.initial[s.Name].hasLaterImport(now.Rows):
 		j.warn(j.editedKeyWarning(s, "rows"))
 		return nil
 	}
-	if s.Exports != records.Rows { // on their own, these rows would be an export that lacks all others
-		added = now.Imported
-	}
-	err := j.importFile(ctx, s, now, now.Read, added)
-	now.Rows = added.Digest(now.File)
-	return err
+	now.Rows = now.Imported.Digest(now.File)
+	return j.importFile(ctx, s, now, now.Read, now.Imported)
 }
 
 // editedKeyWarning returns a warning that a setting in shops.yaml has changed, but that the change
