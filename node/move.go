@@ -12,6 +12,7 @@ import (
 
 	"choir.example/internal/usererr"
 	"choir.example/node/internal/erasure"
+	"choir.example/node/internal/httptoken"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/moving"
 	"choir.example/privacy/audit"
@@ -34,6 +35,7 @@ type moveState struct {
 	Files     moving.Files `json:"files"`
 	Sent      []Sent       `json:"sent"`
 	HasTables bool         `json:"has_tables"`
+	HTTPToken string       `json:"http_token,omitempty"`
 	// Complete lists the tables whose snapshot knows every row key that the shop has ever stored.
 	Complete []string `json:"complete"`
 	// Delegation lets MoveKey sign the successor's key. Both are nil if Move.TrustLog is true.
@@ -114,7 +116,8 @@ func ExportMove(
 	if err := moving.Write(cfg.Dir, *m, moving.Stopped); err != nil {
 		return err
 	}
-	s := moveState{Move: *m, Sent: n.outbox.Journal.All(), HasTables: len(n.tables.List()) > 0}
+	s := moveState{Move: *m, Sent: n.outbox.Journal.All(), HasTables: len(n.tables.List()) > 0,
+		HTTPToken: httptoken.Read(cfg.Dir)}
 	for _, t := range n.tables.List() {
 		// A lost successor may have stored further keys.
 		if table, err := n.tables.Find(t.Name); err == nil && !table.IsCatchingUp() && !m.TrustLog {

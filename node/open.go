@@ -16,6 +16,7 @@ import (
 	"choir.example/node/internal/columncheck"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/httptoken"
 	"choir.example/node/internal/livemetrics"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/membership"
@@ -77,7 +78,7 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 	return n.openMonitoring()
 }
 
-// openTables opens a node's tables, and applies the node's rules for imports.
+// openTables opens a node's tables, and sets the node's rules for imports and backups.
 func openTables(cfg Config, dataKey *seal.Box, log *slog.Logger) (*store.Tables, error) {
 	tables, err := store.OpenTablesLogged(cfg.Dir, dataKey, log)
 	if err != nil {
@@ -85,6 +86,7 @@ func openTables(cfg Config, dataKey *seal.Box, log *slog.Logger) (*store.Tables,
 	}
 	tables.IgnoreSplitBy(cfg.Device)
 	tables.SetOnlyEqualOverlaps(cfg.rules().ProtectsRows())
+	tables.SetHTTPToken(func() string { return httptoken.Read(cfg.Dir) })
 	return tables, nil
 }
 
@@ -206,6 +208,7 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 	}
 	n.trainer.Pause, n.trainer.Examples.Backlog.Pause = n.server.Pauser(), n.server.Pauser()
 	n.tables.SetServed(n.servedSchemas)
+	n.budget.restores.TokenAdopted = n.server.AcceptToken
 	return nil
 }
 

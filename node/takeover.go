@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/usererr"
 	"choir.example/node/internal/erasure"
+	"choir.example/node/internal/httptoken"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/moving"
@@ -117,7 +118,7 @@ func (s *moveState) prepare(
 	if err != nil {
 		return false, err
 	}
-	return false, s.Files.Write(cfg.Dir, dataKey)
+	return false, errors.Join(s.Files.Write(cfg.Dir, dataKey), httptoken.Adopt(cfg.Dir, s.HTTPToken))
 }
 
 // takeOver returns nil once the coordinators have recorded this node as the successor of m.From.

@@ -26,7 +26,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
 	if !s.admitOrigin(w, r) {
 		return false
 	}
-	if (s.remote || s.requireToken) && !isProbe(r.URL.Path) && !s.token.authorizes(r) {
+	if (s.remote || s.requireToken) && !isProbe(r.URL.Path) && !s.authorizes(r) {
 		// The request needs the token but does not have it. Health probes are exempt from this
 		// check, because they reveal no more than an open port does.
 		s.fail(w, r, newRequestError(failedToken, errToken))

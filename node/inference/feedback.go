@@ -278,7 +278,7 @@ var errNoModel = errors.New("specify a model that the node serves")
 
 // feedback handles POST /v2/models/NAME/feedback.
 func (s *Server) feedback(w http.ResponseWriter, r *http.Request, m *release) {
-	if !s.token.authorizes(r) {
+	if !s.authorizes(r) {
 		s.fail(w, r, newRequestError(failedToken, errToken))
 		return
 	}

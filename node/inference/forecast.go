@@ -23,7 +23,7 @@ import (
 // forecast handles GET and POST /v2/models/NAME/forecast. Like the scoring of a file, it yields to
 // online predictions. It needs the token, because it lists the ids of the table's series.
 func (s *Server) forecast(w http.ResponseWriter, r *http.Request, m *release) {
-	if !s.token.authorizes(r) {
+	if !s.authorizes(r) {
 		s.fail(w, r, newRequestError(failedToken, errToken))
 		return
 	}

@@ -80,7 +80,7 @@ func (g *grpcServer) admit(
 		call.FullMethod == inference.GRPCInferenceService_ServerReady_FullMethodName
 	if (g.remote || g.requireToken) && !probe {
 		shown := metadata.ValueFromIncomingContext(ctx, "authorization")
-		if len(shown) != 1 || !g.token.matches(shown[0]) {
+		if len(shown) != 1 || !g.accepts(shown[0]) {
 			if call.FullMethod == inference.GRPCInferenceService_ModelInfer_FullMethodName {
 				g.deps.Metrics.failures.WithLabelValues(failedToken).Inc()
 			}

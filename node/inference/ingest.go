@@ -38,7 +38,7 @@ type ingestErrorReply struct {
 
 // handleRows handles POST /v2/tables/NAME/rows.
 func (s *Server) handleRows(w http.ResponseWriter, r *http.Request) {
-	if !s.token.authorizes(r) {
+	if !s.authorizes(r) {
 		s.fail(w, r, newRequestError(failedToken, errToken))
 		return
 	}

@@ -104,7 +104,7 @@ func (s *Server) scoreExclusive(
 		answers, err = s.scoreBatch(r.Context(), m, body)
 		return err
 	})
-	if !s.token.authorizes(r) { // the counts show which keys are stored, and who was erased
+	if !s.authorizes(r) { // the counts show which keys are stored, and who was erased
 		answers.Log = predictionlog.Counts{}
 	}
 	return answers, err

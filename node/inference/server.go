@@ -32,6 +32,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node/internal/historycache"
+	"choir.example/node/internal/httptoken"
 	"choir.example/privacy/audit"
 )
 
@@ -47,6 +48,7 @@ type Server struct {
 	requireToken    bool     // require the token even on loopback
 	origins         []string // allowed web origins
 	token           token
+	secondToken     atomic.Pointer[token] // see AcceptToken
 	recent          *recentPredictions
 	images          imageLimiter
 	bodies, batches memoryLimiter
@@ -150,9 +152,12 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if s.origins, err = parseOrigins(cfg.Origins); err != nil {
 		return nil, err
 	}
-	if s.token, err = openToken(cfg.Dir, deps.Rand); err != nil {
+	own, err := httptoken.Open(cfg.Dir, deps.Rand)
+	if err != nil {
 		return nil, err
 	}
+	s.token = token(own)
+	s.AcceptToken(httptoken.Former(cfg.Dir, own))
 	s.http = &http.Server{Handler: s.handler(), ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute}
 	if cfg.Certificate != "" {

@@ -35,7 +35,7 @@ func (s *Server) checkSkew(w http.ResponseWriter, r *http.Request, m *release) {
 	}
 	// Repeated checks could reveal quantiles of the stored rows, so these rows need the token.
 	var own func() []schemas.Row
-	if s.deps.TrainingSample != nil && s.token.authorizes(r) {
+	if s.deps.TrainingSample != nil && s.authorizes(r) {
 		own = func() []schemas.Row { return s.deps.TrainingSample(m.model) }
 	}
 	findings := skew.Check(m.model, m.predictor.Predictor(), sample, own)

@@ -10,7 +10,7 @@ import (
 
 // handleUnavailable handles GET and POST /v2/tables/NAME/unavailable. Both reply with the list.
 func (s *Server) handleUnavailable(w http.ResponseWriter, r *http.Request) {
-	if !s.token.authorizes(r) {
+	if !s.authorizes(r) {
 		s.fail(w, r, newRequestError(failedToken, errToken))
 		return
 	}

@@ -72,6 +72,10 @@ func (t *Tables) SetLedger(l Ledger) { t.ledger = l }
 // SetReceipts sets the source of the node's completed erasure orders, which backups include.
 func (t *Tables) SetReceipts(receipts func() []byte) { t.receipts = receipts }
 
+// SetHTTPToken sets the source of the prediction server's bearer token, which backups include. A
+// restore never stores the token in a table; see Restoring.
+func (t *Tables) SetHTTPToken(token func() string) { t.httpToken = token }
+
 // Backup writes all tables to w as one age-encrypted file, or only the named table if name is not
 // empty. It fails if one of these tables cannot be opened. See Store.Backup.
 func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal.Lock) error {
@@ -120,6 +124,9 @@ func (t *Tables) backup(
 	for _, s := range all {
 		b := recovery.NewBackup(s.table, t.ledger)
 		b.Receipts = receipts
+		if t.httpToken != nil {
+			b.HTTPToken = t.httpToken()
+		}
 		defer b.Close()
 		if err := prepare(b); err != nil {
 			return fmt.Errorf("back up %s: %w", s.table.Path(), err)

@@ -49,8 +49,9 @@ type Tables struct {
 	served func() []*schemas.Schema
 	// ledger is the privacy ledger to include in backups and restores. It is nil until SetLedger is
 	// called.
-	ledger   Ledger
-	receipts func() []byte // nil until SetReceipts is called
+	ledger    Ledger
+	receipts  func() []byte // nil until SetReceipts is called
+	httpToken func() string // nil until SetHTTPToken is called
 
 	onlyEqualOverlaps bool // see SetOnlyEqualOverlaps
 

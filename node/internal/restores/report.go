@@ -19,6 +19,12 @@ const (
 	ordersChecked = "checked"
 )
 
+// The values of Report.Token. It is empty unless the backup's HTTP token differed from the node's.
+const (
+	tokenAdopted = "adopted"
+	tokenKept    = "kept"
+)
+
 // Report says what a restored backup lacks. It names no customer, and stays on the node.
 type Report struct {
 	// These fields describe the latest restore. The oldest backups have no node and no date.
@@ -28,6 +34,7 @@ type Report struct {
 	ErasedOn   []string `json:"erased_on,omitempty"` // dates of the erasures that were applied again
 	ErasedRows int      `json:"erased_rows"`
 	Kept       []string `json:"schema_kept,omitempty"` // what the replaced tables have added
+	Token      string   `json:"http_token,omitempty"`  // what became of the node's HTTP token
 
 	// These fields also cover earlier restores that are not settled.
 	OrdersCheck string   `json:"orders_check,omitempty"`
@@ -87,6 +94,14 @@ func (r *Report) Lines() []string {
 	}
 	for _, kept := range r.Kept {
 		lines = append(lines, "kept from the replaced "+format.OneLine(kept))
+	}
+	switch r.Token {
+	case tokenAdopted:
+		lines = append(lines, "http.token is now the backup's token, so the old node's clients keep "+
+			"working; if others may have the old machine, delete the file and restart the node")
+	case tokenKept:
+		lines = append(lines, "this node keeps its own http.token; clients that use the backup's token "+
+			"need the new one")
 	}
 	if r.OtherNode {
 		lines = append(lines, "if this node replaces a lost one, the operator runs choir cluster revoke "+

@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/budget"
+	"choir.example/node/internal/httptoken"
 	"choir.example/node/internal/tableoffers"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -36,6 +37,10 @@ type record struct {
 
 // Tracker keeps the record of a node's restores. It is safe for concurrent use.
 type Tracker struct {
+	// TokenAdopted, if set, is called when a restore has replaced the node's HTTP token.
+	TokenAdopted func(token string)
+
+	dir       string
 	tables    *store.Tables
 	ledger    *budget.Succession
 	wake      chan struct{} // tells Run of a restore
@@ -47,7 +52,7 @@ type Tracker struct {
 
 // New returns the tracker of the node in dir.
 func New(dir string, box *seal.Box, tables *store.Tables, ledger *budget.Succession) *Tracker {
-	return &Tracker{tables: tables, ledger: ledger, wake: make(chan struct{}, 1),
+	return &Tracker{dir: dir, tables: tables, ledger: ledger, wake: make(chan struct{}, 1),
 		file: sealedfile.MirroredIn(dir, File, box)}
 }
 
@@ -125,7 +130,27 @@ func (t *Tracker) Restore(
 	return imports, nil
 }
 
+// restoreToken gives the node the backup's HTTP token if it replaces the backup's node, and returns
+// the value for Report.Token. A node with other rows has clients of its own. The token of a node's
+// own backup differs only if the owner has revoked it.
+func (t *Tracker) restoreToken(r *record, how *store.Restoring) string {
+	switch {
+	case how.HTTPToken == "" || how.HTTPToken == httptoken.Read(t.dir):
+		return ""
+	case !r.OtherNode || !how.Alone:
+		return tokenKept
+	}
+	if err := httptoken.Adopt(t.dir, how.HTTPToken); err != nil {
+		return tokenKept // the report tells the owner to give the clients this node's token
+	}
+	if t.TokenAdopted != nil {
+		t.TokenAdopted(how.HTTPToken)
+	}
+	return tokenAdopted
+}
+
 func (t *Tracker) finish(r *record, how *store.Restoring, replaced []*schemas.Schema) {
+	r.Token = t.restoreToken(r, how)
 	// Receipts say nothing about rows that the node had before.
 	if how.Alone && r.OtherNode {
 		r.Receipts = how.Receipts

@@ -53,6 +53,9 @@ type ImportRecord struct {
 	Order    uint64 `json:"order"`
 	Feedback bool   `json:"feedback,omitempty"` // true for the import that holds prediction outcomes
 	Open     bool   `json:"open,omitempty"`     // true for a streaming import; see OpenImport
+	// FirstID is the id that a streaming import had before it was first restored from a backup. The
+	// idempotency tokens of its batches refer to that id.
+	FirstID string `json:"first_id,omitempty"`
 	// rows hidden from readers, for example after expiry or erasure; not counted in Rows
 	Hidden int `json:"hidden,omitempty"`
 	// ByKey is true if only the key column determined each row's split (training, validation or

@@ -265,7 +265,7 @@ func (b *batchWriter) openTokens(tx *table.Tx) (*keyindex.Index, error) {
 func (b *batchWriter) entry(tx *table.Tx) keyindex.Entry {
 	id := ""
 	if r := b.findImport(tx); r != nil {
-		id = r.ID
+		id = cmp.Or(r.FirstID, r.ID)
 	}
 	key := sha256.Sum256([]byte(id + "|" + cmp.Or(b.token, b.digest)))
 	digest, _ := hex.DecodeString(b.digest)

@@ -40,6 +40,8 @@ type Backup struct {
 	ledger Ledger // the node's privacy ledger; may be nil
 	// Receipts lists the erasure orders that were complete before the snapshot. It may be nil.
 	Receipts []byte
+	// HTTPToken is the bearer token of the node's prediction server. It may be empty.
+	HTTPToken string
 }
 
 // NewBackup takes a snapshot of a table. ledger may be nil. The caller must close the result.
@@ -151,8 +153,11 @@ func (b *Backup) writeValues(out *frameWriter) error {
 	if b.Receipts != nil {
 		out.writeValue(receiptsValue, b.Receipts)
 	}
+	if b.HTTPToken != "" {
+		out.writeValue(httpTokenValue, []byte(b.HTTPToken))
+	}
 	for _, name := range b.sn.State().ValueNames("") {
-		if !engine.InBackups(name) {
+		if !table.InBackups(name) {
 			continue
 		}
 		value, err := b.sn.Value(name)
@@ -252,3 +257,6 @@ const ledgerValue = "node/ledger"
 
 // receiptsValue is the name of the metadata value that holds Backup.Receipts.
 const receiptsValue = "node/receipts"
+
+// httpTokenValue is the name of the metadata value that holds Backup.HTTPToken.
+const httpTokenValue = "node/http-token"

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -58,11 +59,12 @@ func RestoreTable(t *table.Table, r io.Reader, unlock seal.Unlock, ledger Ledger
 
 // Restore is a transaction that fills an empty table from a backup.
 type Restore struct {
-	tx       *table.Tx
-	ledger   []byte // the ledger in the backup; nil if there is none
-	receipts []byte // see Backup.Receipts
-	horizon  int64  // later arrival times come from a wrong clock
-	newest   int64  // see RestoredUntil
+	tx        *table.Tx
+	ledger    []byte // the ledger in the backup; nil if there is none
+	receipts  []byte // see Backup.Receipts
+	httpToken string // see Backup.HTTPToken
+	horizon   int64  // later arrival times come from a wrong clock
+	newest    int64  // see RestoredUntil
 }
 
 const restoredValue = engine.LocalPrefix + "restored"
@@ -84,6 +86,7 @@ func (r *Restore) noteArrival(at int64) {
 type Summary struct {
 	Tables     []string
 	Receipts   []byte  // see Backup.Receipts
+	HTTPToken  string  // see Backup.HTTPToken
 	ErasedRows int     // rows that were left out, because they were erased after the backup
 	ErasedAt   []int64 // Unix times of the node's erasures that the backup lacks; may repeat
 }
@@ -91,6 +94,7 @@ type Summary struct {
 // AddTo adds the table to a summary. Call it after Commit.
 func (r *Restore) AddTo(s *Summary) {
 	s.Receipts, s.ErasedRows = r.receipts, s.ErasedRows+r.tx.ReplayedRows
+	s.HTTPToken = r.httpToken
 	for _, stones := range r.tx.Replayed {
 		for _, stone := range stones {
 			if stone.Erased != 0 { // an import may have blocked further records of an erased customer
@@ -274,13 +278,15 @@ func (re *streamReader) take(kind byte, body []byte) error {
 		return re.takeImport(body)
 	case kind == frameValue && re.lenient != nil && !re.old:
 		r := canon.NewReader(body)
-		if name := r.String(); r.Err() == nil && engine.InBackups(name) {
+		if name := r.String(); r.Err() == nil && table.InBackups(name) {
 			value := body[len(binary.AppendUvarint(nil, uint64(len(name))))+len(name):]
 			switch name {
 			case ledgerValue:
 				re.ledger = slices.Clone(value)
 			case receiptsValue:
 				re.receipts = slices.Clone(value)
+			case httpTokenValue:
+				re.httpToken = string(value)
 			default:
 				return re.tx.PutValue(name, value)
 			}
@@ -303,6 +309,7 @@ func (re *streamReader) takeSchema(body []byte) error {
 		return err
 	}
 	re.tx.SetSchema(schema)
+	re.tx.RemoveTokenIndex() // an emptied table may have one, which must not mix with the backup's
 	lenient := *schema
 	lenient.Columns = slices.Clone(schema.Columns)
 	for i := range lenient.Columns {
@@ -332,6 +339,9 @@ func (re *streamReader) takeImport(body []byte) error {
 		}
 	}
 	re.noteArrival(r.Time.Unix())
+	if r.Open {
+		r.FirstID = cmp.Or(r.FirstID, r.ID)
+	}
 	r.ID = re.tx.NewImportID()
 	re.to, re.want, re.got, re.last, re.feedbackRows = re.tx.AddImport(r), r.Rows+r.Hidden, 0, 0, 0
 	re.to.Now, re.imports = r.Time.Unix(), append(re.imports, re.to.Import)

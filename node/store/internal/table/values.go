@@ -22,6 +22,19 @@ func (tx *Tx) OpenTokenIndex() (*keyindex.Index, error) {
 	return keyindex.Open(indexValues{tx}, tokenIndexName)
 }
 
+// RemoveTokenIndex forgets all idempotency tokens.
+func (tx *Tx) RemoveTokenIndex() {
+	for _, name := range tx.ValueNames(tokenIndexName) {
+		tx.RemoveValue(name)
+	}
+}
+
+// InBackups reports whether backups include the named value. They include the index of idempotency
+// tokens, although stores keep it under a local name.
+func InBackups(name string) bool {
+	return engine.InBackups(name) || strings.HasPrefix(name, tokenIndexName)
+}
+
 // DescribeValue returns a readable description of the named value, for a repair report.
 func DescribeValue(name string) string {
 	switch {

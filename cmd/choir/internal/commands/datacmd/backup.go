@@ -27,9 +27,9 @@ type backupCommand struct {
 
 // Help returns the detailed text for --help.
 func (backupCommand) Help() string {
-	return `Writes a backup, encrypted with age, of the privacy ledger and all tables, including their schemas,
-rows and feedback. The backup does not contain the node's key and certificate. You can take it while
-the node is running.
+	return `Writes a backup, encrypted with age, of the privacy ledger, the HTTP token and all tables, including
+their schemas, rows, feedback and idempotency keys. The backup does not contain the node's key and
+certificate. You can take it while the node is running.
 
 To move a node that participates in private jobs, name the new node with --successor. See choir node
 retire --help.
