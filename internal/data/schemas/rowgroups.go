@@ -29,8 +29,13 @@ func MergesLines(s *Schema) bool { return s != nil && s.ReplaceGroups && CanRepl
 // MergesFiles reports whether a table recognises the stored rows that a file repeats. s may be nil.
 func MergesFiles(s *Schema) bool { return s != nil && s.Keyed() || MergesLines(s) }
 
-// CouplesGroups reports whether one row of a file can change the other rows of its group.
-func CouplesGroups(s *Schema) bool { return Inherits(s) || MergesLines(s) && GroupIndex(s) >= 0 }
+// CouplesGroups reports whether one row of a file can change the other rows of its group. Without a
+// key, an import pairs the lines of an order with each other. A group that is the customer is no
+// order.
+func CouplesGroups(s *Schema) bool {
+	k := GroupIndex(s)
+	return Inherits(s) || k >= 0 && !s.Columns[k].Owner && !s.Keyed()
+}
 
 // Inherits reports whether any column sets Column.Inherit.
 func Inherits(s *Schema) bool {
@@ -58,12 +63,4 @@ func (s *Schema) checkGroup() error {
 		}
 	}
 	return nil
-}
-
-// ReplaceGroupsEffect says in a clause what Schema.ReplaceGroups does in a table.
-func ReplaceGroupsEffect(s *Schema) string {
-	if IsEventLog(s) {
-		return "a file adds only the events that are not stored yet"
-	}
-	return "a file replaces the stored rows of its groups"
 }

@@ -211,9 +211,8 @@ type Schema struct {
 	// LogPredictions makes a node keep its first prediction for each key, and score it against the
 	// outcome. It requires a key or totals, and is not part of a job's schema.
 	LogPredictions bool `json:"logPredictions,omitempty"`
-	// ReplaceGroups makes a file replace the stored rows of the groups that it contains, so that
-	// exports may overlap. Dated rows without a group are added only if they are not stored yet. It
-	// has no effect in a table with a key, and is not part of a job's schema.
+	// ReplaceGroups has no effect. Schemas of earlier releases have it, and it is part of their
+	// digests. It is not part of a job's schema.
 	ReplaceGroups bool `json:"replaceGroups,omitempty"`
 	// History adds inputs that a node computes from its earlier rows. It may be nil.
 	History *History `json:"history,omitempty"`
