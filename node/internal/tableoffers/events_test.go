@@ -16,7 +16,7 @@ func TestOffersOfEventLogs(t *testing.T) {
 	log := func(columns, by string) *schemas.Schema {
 		s := &schemas.Schema{}
 		err := json.Unmarshal([]byte(`{"name":"log","unit":"row","label":"i","baskets":true,
-			"grow":true,"replaceGroups":true,"columns":[{"name":"t","kind":"time"},
+			"grow":true,"columns":[{"name":"t","kind":"time"},
 			{"name":"u","owner":true},{"name":"i","kind":"id","categories":["a","b"]},`+columns+`
 			{"name":"h","kind":"sequence","length":2,"max":2,"of":"i","by":"`+by+`"}]}`), s)
 		if err != nil {
@@ -32,7 +32,7 @@ func TestOffersOfEventLogs(t *testing.T) {
 		own, offered *schemas.Schema
 		want         []string
 	}{
-		{nil, full, []string{"session: stores", "category, event", "search: stores", "not stored yet"}},
+		{nil, full, []string{"session: stores", "category, event", "search: stores"}},
 		{events, log(strings.Replace(event, "buy", "order", 1), "u"), nil},
 		{purchases, events, []string{"the job expects an event log"}},
 		{events, purchases, []string{"it is an event log"}},

@@ -245,7 +245,7 @@ func TestDraftDerivesLabels(t *testing.T) {
 		"Yes or nothing, and a file without Yes": {label: "back", positive: "Yes",
 			files: all(labelled("Yes _ _"), labelled("_")), want: all("filled: true")},
 		"a delay": {files: mall, label: "returned", flags: DraftFlags{LabelDelay: "30d"},
-			want: all("labelDelay: 30d", "warning: without a key"), not: all("--label-delay")},
+			want: all("labelDelay: 30d"), not: all("--label-delay")},
 		"a delay without dates": {files: all(labelled("yes no")), label: "back",
 			flags: DraftFlags{LabelDelay: "30d"}, refusal: "requires a date column"},
 		"an invalid delay": {files: mall, flags: DraftFlags{LabelDelay: "soon"},
@@ -463,7 +463,7 @@ func TestDraftExplainsDoubtfulChoices(t *testing.T) {
 			positive: "refunded",
 			want:     all("can still become a yes.*--label-delay 30d\n", "inherited")},
 		"no key": {files: all(mall()), label: "returned", flags: DraftFlags{LabelDelay: "30d"},
-			want: all("without a key.*choir data complete --until")},
+			want: all("no key or order number")},
 		"many ignored columns": {label: "back", wantJoint: all("(. +left out .*no values\n){9}"),
 			files: column("a,b,c,d,e,f,g,h,i", func(int) string { return ",,,,,,,," })},
 	})
