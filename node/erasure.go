@@ -82,13 +82,6 @@ func (n *Node) EraseOwner(ctx context.Context, id string) (*store.Owned, error) 
 	return n.eraser.Erase(ctx, id)
 }
 
-// EraseOwnerless destroys the rows and cached predictions whose owner column is empty, and returns
-// their counts. It skips tables that have no owner column. If `confirm` is false, it returns the
-// counts without destroying anything.
-func (n *Node) EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error) {
-	return n.eraser.Ownerless(ctx, confirm)
-}
-
 // LiftTombstone allows the rows of an erased owner to be stored again. See store.Tables.Lift.
 func (n *Node) LiftTombstone(_ context.Context, id string, earlier bool) (*store.Tombstone, error) {
 	return n.tables.Lift(id, earlier)
@@ -124,9 +117,6 @@ func (n *Node) serveRetention(mux *http.ServeMux) {
 		func(ctx context.Context, q erasureRequest) (any, error) { return n.ShowOwner(ctx, q.Owner) })
 	handle("erase",
 		func(ctx context.Context, q erasureRequest) (any, error) { return n.EraseOwner(ctx, q.Owner) })
-	handle("ownerless", func(ctx context.Context, q erasureRequest) (any, error) {
-		return n.EraseOwnerless(ctx, q.Confirm)
-	})
 	handle("lift", func(ctx context.Context, q erasureRequest) (any, error) {
 		return n.LiftTombstone(ctx, q.Owner, q.Earlier)
 	})
@@ -160,11 +150,6 @@ func (c *Controller) ShowOwner(ctx context.Context, id string) (*store.Owned, er
 // EraseOwner calls Node.EraseOwner on the running node.
 func (c *Controller) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
 	return callErasure[*store.Owned](ctx, c, "erase", erasureRequest{Owner: id})
-}
-
-// EraseOwnerless calls Node.EraseOwnerless on the running node.
-func (c *Controller) EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error) {
-	return callErasure[*store.Owned](ctx, c, "ownerless", erasureRequest{Confirm: confirm})
 }
 
 // LiftTombstone calls Node.LiftTombstone on the running node.

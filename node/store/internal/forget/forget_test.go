@@ -121,10 +121,11 @@ func TestOneIDFindsAllKindsOfOwnerColumns(t *testing.T) {
 		{schemas.Column{Min: 1, Max: 1000}, []float64{77}, []float64{78, 770}},
 		{schemas.Column{Categories: []string{"7", "77.0", "u77"}}, []float64{2}, []float64{1, 3}},
 	} {
-		owners := VisitorsOf(schemaWith(c.column))
+		owners := IdentitiesOf(schemaWith(c.column))
 		for _, id := range []string{"77", " 77.0", "77.00"} {
 			for i, x := range append(append(c.his, c.other...), math.NaN()) {
-				if got := owners.Has(schemas.Row{x, 0, 0}, named(t, id)); got != (i < len(c.his)) {
+				got := owners.Has(schemas.Row{x, 0, 0}, Provenance{}, named(t, id))
+				if got != (i < len(c.his)) {
 					t.Errorf("%+v: value %v is of %q: %v", c.column, x, id, got)
 				}
 			}
@@ -167,5 +168,25 @@ func TestTombstonesOfTwoNodesMerge(t *testing.T) {
 		if _, err := Decode(backup.Encode()[:n]); err == nil {
 			t.Errorf("the first %d bytes are read", n)
 		}
+	}
+}
+
+// Tombstones store these values, so a change would let erased records return.
+func TestValuesOfRecordsNeverChange(t *testing.T) {
+	var got []int64
+	for _, id := range []schemas.Column{{Name: "id", Key: true}, {Name: "id", Group: true}} {
+		s := schemaWith(schemas.Column{Hashed: true})
+		s.Columns = append(s.Columns, id)
+		s.Complete()
+		for _, value := range IdentitiesOf(s).Records(schemas.Row{1, float64(today), 1, 7, 8}, 1) {
+			got = append(got, int64(value))
+		}
+	}
+	got = append(got, int64(saleValue(7, 1)))
+	want := []int64{-109792197445510064, -1684999775536594944, -12481139189333838,
+		-311121509991049472, -230433758311082656, -322289406374792704, -84963354618876544,
+		-321696415505124672}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("values %#v, want %v", got, want)
 	}
 }

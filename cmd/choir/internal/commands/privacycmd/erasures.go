@@ -100,7 +100,7 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	printCaveats(t, reply.Moves, every...)
 	if len(every) > 0 {
-		fmt.Fprintln(t.Err, oversight.CopiesNote)
+		fmt.Fprintln(t.Err, oversight.LimitsNote)
 	}
 	return err
 }
