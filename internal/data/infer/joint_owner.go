@@ -160,7 +160,7 @@ func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	}
 	if empty > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s. These rows are used for "+
-			"training, but have no customer id. A node with such rows can confirm only partial erasures; "+
+			"training, but erasures do not search rows without a customer; "+
 			"see docs/how-to/retention.md", owner.name, format.Count(empty, "row")))
 	}
 }

@@ -8,8 +8,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// CopiesNote states what no erasure reaches.
-const CopiesNote = "Confirmations do not cover move files and backups."
+// LimitsNote states what no erasure reaches.
+const LimitsNote = "Confirmations do not cover move files and backups. Rows and requests without " +
+	"a customer are not searched, unless they belong to the customer's orders or sessions."
 
 // maxInCaveat is the number of orders or nodes that one sentence lists.
 const maxInCaveat = 5
