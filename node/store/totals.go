@@ -21,10 +21,25 @@ func (sn *Snapshot) WithTotals(t *totals.Table, version uint64, label *schemas.C
 	return &Snapshot{sn.base, sn.table, &totalsView{t, derived | version, label.Min, label.Max}}
 }
 
-// Source returns the id of the import that holds the stored block i, and the days that it covers.
-func (sn *Snapshot) Source(i int) (id string, days []totals.Span) {
-	r := sn.base.State().Import(sn.block(i).ImportID)
-	return r.ID, r.Days
+// ImportOf returns the id of the import that holds the stored block i.
+func (sn *Snapshot) ImportOf(i int) string { return sn.block(i).ImportID }
+
+// FileDays is the period that an imported file covers.
+type FileDays struct {
+	Import string // the import's id
+	Time   int64  // of the import, in Unix seconds
+	Spans  []totals.Span
+}
+
+// FileDays returns the periods of all imported files, including those that added no row. It leaves
+// out a file that has lost rows, because their days must not count as days without sales.
+func (sn *Snapshot) FileDays() (all []FileDays) {
+	for _, r := range sn.base.State().Imports {
+		if r.Days != nil && !r.Open && r.Lost == 0 {
+			all = append(all, FileDays{Import: r.ID, Time: r.Time.Unix(), Spans: r.Days})
+		}
+	}
+	return all
 }
 
 func (v *totalsView) countIn(i int, part Part) int {

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/data/history"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/totals"
 	"choir.example/internal/usererr"
 )
 
@@ -17,6 +18,7 @@ import (
 type FileHistory struct {
 	nodes map[string]*history.Index
 	lines map[string][][]schemas.Row // with totals, the files of each node
+	days  map[string][]totals.Span   // the days of those files, with the lines of all nodes
 }
 
 // Fill sets the history features of a file's rows, unless the file brings its own. Read the rows

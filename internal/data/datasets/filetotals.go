@@ -35,8 +35,9 @@ func (h *FileHistory) Sum(
 	s *schemas.Schema, name string, lines []schemas.Row, nodes []string,
 ) (examples []schemas.Row, sources []int, err error) {
 	byNode, source := groupLines(s, lines, nodes)
+	file := periodOf(s, lines)
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
-		own := h.sumNode(s, node, byNode[node])
+		own := h.sumNode(s, node, byNode[node], file)
 		examples = append(examples, own...)
 		sources = append(sources, slices.Repeat([]int{source[node]}, len(own))...)
 	}
@@ -68,15 +69,46 @@ func groupLines(
 	return byNode, source
 }
 
-func (h *FileHistory) sumNode(s *schemas.Schema, node string, lines []schemas.Row) []schemas.Row {
-	earlier, table := h.addLines(s, node, lines)
-	recipe, named := totals.NewRecipe(s), map[*totals.Series]bool{}
-	first, last := math.MaxInt, math.MinInt
+// filePeriod is the time that the labelled lines of all nodes in a file cover.
+type filePeriod struct {
+	days        []totals.Span
+	first, last schemas.Row // the oldest and the newest line; nil if no line has a time
+}
+
+func periodOf(s *schemas.Schema, lines []schemas.Row) (p filePeriod) {
+	days := totals.NewDays(s, time.Now())
+	unlabelled := Unlabelled(s)
+	at, _ := s.Place(totals.TimeColumn(s))
 	for _, line := range lines {
-		if series, step := recipe.Locate(table, line); series != nil {
-			named[series], first, last = true, min(first, step), max(last, step)
+		if unlabelled(line) || !days.IsDate(line[at]) {
+			continue
+		}
+		days.Add(line)
+		if p.first == nil || line[at] < p.first[at] {
+			p.first = line
+		}
+		if p.last == nil || line[at] > p.last[at] {
+			p.last = line
 		}
 	}
+	p.days = days.Spans()
+	return p
+}
+
+func (h *FileHistory) sumNode(
+	s *schemas.Schema, node string, lines []schemas.Row, file filePeriod,
+) []schemas.Row {
+	if file.first == nil {
+		return nil
+	}
+	earlier, table := h.addLines(s, node, lines, file.days)
+	recipe, named := totals.NewRecipe(s), map[*totals.Series]bool{}
+	for _, line := range lines {
+		series, _ := recipe.Locate(table, line)
+		named[series] = true
+	}
+	_, first := recipe.Locate(table, file.first)
+	_, last := recipe.Locate(table, file.last)
 	return slices.DeleteFunc(recipe.Examples(table), func(row schemas.Row) bool {
 		// Where files share steps, as after a split by item, each yields only its own series.
 		series, step := recipe.Locate(table, row)
@@ -87,10 +119,11 @@ func (h *FileHistory) sumNode(s *schemas.Schema, node string, lines []schemas.Ro
 
 // addLines adds a file to a node, and returns the node's totals before and after that.
 func (h *FileHistory) addLines(
-	s *schemas.Schema, node string, lines []schemas.Row,
+	s *schemas.Schema, node string, lines []schemas.Row, days []totals.Span,
 ) (before, after *totals.Table) {
 	if h.lines == nil {
 		h.lines = map[string][][]schemas.Row{}
+		h.days = map[string][]totals.Span{}
 	}
 	// A line that two exports share counts once. Its copy stays as a zero, to cover its day.
 	shared, label, now := map[uint64]int{}, s.LabelPlace(), time.Now()
@@ -104,17 +137,19 @@ func (h *FileHistory) addLines(
 			lines[i][label] = 0
 		}
 	}
-	before = totals.Of(s, now, h.lines[node]...)
+	before = totals.OfShop(s, now, h.days[node], h.lines[node]...)
 	h.lines[node] = append(h.lines[node], lines)
-	return before, totals.Of(s, now, h.lines[node]...)
+	h.days[node] = append(h.days[node], days...)
+	return before, totals.OfShop(s, now, h.days[node], h.lines[node]...)
 }
 
 // fillTotals is Fill for a schema with totals.
 func (h *FileHistory) fillTotals(s *schemas.Schema, rows []schemas.Row, nodes []string) {
 	byNode, _ := groupLines(s, rows, nodes)
 	tables := map[string]*totals.Table{}
+	file := periodOf(s, rows)
 	for node, lines := range byNode {
-		_, tables[node] = h.addLines(s, node, lines)
+		_, tables[node] = h.addLines(s, node, lines, file.days)
 	}
 	recipe, raw, label, at := totals.NewRecipe(s), AreLines(s, rows), s.LabelColumn(), s.LabelPlace()
 	for i, row := range rows {

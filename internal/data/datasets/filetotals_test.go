@@ -49,8 +49,8 @@ func TestFilesYieldTheirOwnTotals(t *testing.T) {
 	}
 	rows, sources, err := new(FileHistory).Sum(s, "f", read(train),
 		[]string{"a", "a", "b", "b", "b", "b"})
-	expect("two nodes", rows, err, 5, 0, 10, 4)
-	if !slices.Equal(sources, []int{0, 2, 2, 2}) {
+	expect("two nodes, one without sales on the last days", rows, err, 5, 0, 0, 0, 0, 10, 4)
+	if !slices.Equal(sources, []int{0, 0, 0, 0, 2, 2, 2}) {
 		t.Errorf("sources %v", sources)
 	}
 	rows = read(train)

@@ -129,6 +129,22 @@ func TestFilteredRowsReportNoWrongPeriod(t *testing.T) {
 	}
 }
 
+func TestFilteredLineWithoutQuantityCoversNoDay(t *testing.T) {
+	s := shopSales()
+	s.Label = "price"
+	s.History = &schemas.History{By: []string{schemas.NodeEntity}, Step: "1d", Horizon: "1d",
+		Totals: true}
+	const file = "shop,price,colour,order,day,customer,back\nb,1,red,1,2026-03-01,ann,true\n" +
+		"b,,red,2,2026-03-02,bob,true\n"
+	how := readers.CSV{Filter: &readers.Filter{Column: "shop", Values: []string{"a"}}}
+	for _, file := range []string{file, asJSONLines(file)} {
+		got, err := omittedIn(s, file, how)
+		if err != nil || !slices.Equal(got, []string{"filtered Mar1"}) {
+			t.Errorf("got %q, %v in\n%s", got, err, file)
+		}
+	}
+}
+
 func TestEmailAddressWithCapitalsHasAnAlias(t *testing.T) {
 	// A history makes the reader deliver the rows after the whole file, in the order of their times.
 	withHistory := shopSales()

@@ -34,7 +34,14 @@ func NewBuilder(s *schemas.Schema, h *schemas.History, c Coverage) *Builder {
 
 // Of returns the totals of files that are imported at the given time. The lines have the schema s.
 func Of(s *schemas.Schema, now time.Time, files ...[]schemas.Row) *Table {
+	return OfShop(s, now, nil, files...)
+}
+
+// OfShop is like Of for one shop's lines in files with several shops. `spans` holds the Days of the
+// whole files.
+func OfShop(s *schemas.Schema, now time.Time, spans []Span, files ...[]schemas.Row) *Table {
 	survey := NewSurvey(s, s.History)
+	survey.Cover(spans, now.Unix())
 	for i, lines := range files {
 		for _, line := range lines {
 			survey.Add(string(rune(i)), line, now.Unix(), now.Unix())

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	hour = 60 * 60
-	day  = 24 * hour
+	minute = 60
+	hour   = 60 * minute
+	day    = 24 * hour
 )
 
 // wallTime is the reading of the shop's clock, in seconds since 1970. Every day has 24 hours of it.
@@ -53,6 +54,12 @@ func (c calendar) wall(stored float64) (_ wallTime, ok bool) {
 	}
 	w := wallOf(t)
 	return w, w > 365*day && w < math.MaxUint32
+}
+
+// IsDate reports whether a value of the time column can belong to a step.
+func (c calendar) IsDate(stored float64) bool {
+	_, ok := c.wall(stored)
+	return ok
 }
 
 // stored is the inverse of wall. A time that a clock change skips moves forward.

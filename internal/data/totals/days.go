@@ -8,15 +8,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Span is a first and a last day, counted from 1970.
-type Span [2]int
-
-// Days collects the days on which one import has lines. It is nil for a schema without totals.
+// Days collects the days on which one file has lines. For a file with several shops, it takes the
+// lines of all of them, so that a quiet shop gets zeros. It is nil for a schema without totals.
 type Days struct {
 	calendar
-	place int
-	today int
-	lines map[int]int // by day
+	place    int
+	today    int
+	lines    map[int]int      // by day
+	closings map[int]wallTime // the time of each day's last line
 }
 
 // NewDays returns the collector for rows of a table that arrive at the given time.
@@ -25,25 +24,42 @@ func NewDays(table *schemas.Schema, now time.Time) *Days {
 		return nil
 	}
 	c := newCalendar(table.Zone(), table.History)
-	return &Days{c, timePlace(table), wallOf(now.In(c.clock)).day(), map[int]int{}}
+	return &Days{calendar: c, place: timePlace(table), today: wallOf(now.In(c.clock)).day(),
+		lines: map[int]int{}, closings: map[int]wallTime{}}
 }
 
-// Add notes the day of a line.
+// Add notes the time of a line.
 func (d *Days) Add(line schemas.Row) {
-	if d == nil {
-		return
-	}
-	if w, ok := d.wall(line[d.place]); ok && w.day() <= d.today {
-		d.lines[w.day()]++
+	if d != nil {
+		d.AddTime(line[d.place])
 	}
 }
 
-// Spans returns the days that the import covers.
+// AddTime is like Add, given the value of the line's time column.
+func (d *Days) AddTime(stored float64) {
+	if w, ok := d.wall(stored); ok && w.day() <= d.today {
+		d.lines[w.day()]++
+		d.closings[w.day()] = max(d.closings[w.day()], w)
+	}
+}
+
+// Spans returns the days that the file covers.
 func (d *Days) Spans() []Span {
 	if d == nil {
 		return nil
 	}
-	return spansOf(d.lines)
+	spans := spansOf(d.lines)
+	for i := range spans {
+		s := &spans[i]
+		for at := max(s.First, s.Last-7*closingWeeks); at <= s.Last; at++ {
+			closing := noLine
+			if w, ok := d.closings[at]; ok {
+				closing = int(w % day / minute)
+			}
+			s.Closings = append(s.Closings, closing)
+		}
+	}
+	return spans
 }
 
 // spansOf joins an import's days, given their numbers of lines. Late lines and wrong dates must not
@@ -63,9 +79,9 @@ func spansOf(lines map[int]int) (spans []Span) {
 	isStray := func(d int) bool { return 10*float64(lines[d]) < squares/all }
 	for i, d := range days {
 		if i == 0 || gaps[i] > maxGap || gaps[i] > 4 && (isStray(d) || isStray(days[i-1])) {
-			spans = append(spans, Span{d, d})
+			spans = append(spans, Span{First: d})
 		}
-		spans[len(spans)-1][1] = d
+		spans[len(spans)-1].Last = d
 	}
 	return spans
 }

@@ -16,7 +16,9 @@ type Survey struct {
 	place   int
 	days    map[int]*activity
 	imports map[string]map[int]int // the number of each import's stored lines, by day
-	spans   map[Span]bool          // see Cover
+	// spans holds the first and last days of the files' spans, and fileDays their closings.
+	spans    map[[2]int]bool
+	fileDays map[int]activity
 	// early takes the lines that were stored before their day, such as pre-orders. They show nothing
 	// about the days up to theirs. It is nil if there are none.
 	early *Survey
@@ -30,6 +32,18 @@ type activity struct {
 	between     bool     // whether a line lies between two full hours
 }
 
+// join returns the activity of the lines of both a and b.
+func (a activity) join(b activity) activity {
+	return activity{first: min(a.first, b.first), last: max(a.last, b.last),
+		arrived: min(a.arrived, b.arrived), stored: max(a.stored, b.stored),
+		between: a.between || b.between}
+}
+
+// lineAt returns the activity of a single line.
+func lineAt(w wallTime, arrived int64, stored wallTime) activity {
+	return activity{first: w, last: w, arrived: arrived, stored: stored, between: w%hour != 0}
+}
+
 // never is later than any line.
 const never wallTime = math.MaxUint32
 
@@ -39,7 +53,8 @@ func NewSurvey(s *schemas.Schema, h *schemas.History) *Survey {
 }
 
 func newSurvey(c calendar, place int) *Survey {
-	return &Survey{c, place, map[int]*activity{}, map[string]map[int]int{}, map[Span]bool{}, nil}
+	return &Survey{calendar: c, place: place, days: map[int]*activity{},
+		imports: map[string]map[int]int{}, spans: map[[2]int]bool{}, fileDays: map[int]activity{}}
 }
 
 // Add notes a line of the named import, with the Unix times at which it was first and last stored.
@@ -57,24 +72,50 @@ func (s *Survey) Add(source string, line schemas.Row, firstArrived, arrived int6
 		}
 		s, stored = s.early, never
 	}
-	a := s.days[w.day()]
-	if a == nil {
-		a = &activity{first: w, arrived: firstArrived}
-		s.days[w.day()] = a
+	if a := s.days[w.day()]; a != nil {
+		*a = a.join(lineAt(w, firstArrived, stored))
+	} else {
+		s.days[w.day()] = new(lineAt(w, firstArrived, stored))
 	}
-	*a = activity{min(a.first, w), max(a.last, w), min(a.arrived, firstArrived), max(a.stored, stored),
-		a.between || w%hour != 0}
 	if s.imports[source] == nil {
 		s.imports[source] = map[int]int{}
 	}
 	s.imports[source][w.day()]++
 }
 
-// Cover adds the Days of a file. Its stored lines may not show them, because exports overlap.
-func (s *Survey) Cover(spans []Span) {
+// Cover adds the Days of a file that was imported at the given Unix time. The node's lines may not
+// show them, because exports overlap, and because a shop may have no line in a combined file.
+func (s *Survey) Cover(spans []Span, imported int64) {
+	stored := wallOf(time.Unix(imported, 0).In(s.clock))
 	for _, span := range spans {
-		s.spans[span] = true
+		s.spans[[2]int{span.First, span.Last}] = true
+		for w := range span.closings() {
+			line := lineAt(w, imported, stored)
+			if earlier, seen := s.fileDays[w.day()]; seen {
+				line = line.join(earlier)
+			}
+			line.first = line.last
+			s.fileDays[w.day()] = line
+		}
 	}
+}
+
+// withFileDays returns a copy of the survey in which each closing of a file is a line, from the day
+// of the shop's first line. All shops of a combined file therefore agree on its last whole step.
+func (s *Survey) withFileDays() *Survey {
+	all := *s
+	all.days = maps.Clone(s.days)
+	first := slices.Min(slices.Collect(maps.Keys(s.days)))
+	for d, closing := range s.fileDays {
+		if own := s.days[d]; own != nil {
+			closing = closing.join(*own)
+			closing.first = own.first // a closing is rounded down
+		}
+		if d >= first {
+			all.days[d] = &closing
+		}
+	}
+	return &all
 }
 
 // Coverage says which steps are known.
@@ -111,13 +152,18 @@ func (c *Coverage) Date(step int) string { return c.format(c.start(step) + c.off
 
 // Coverage returns the steps that are known at a time.
 func (s *Survey) Coverage(now time.Time) Coverage {
-	c, days := Coverage{calendar: s.calendar}, slices.Sorted(maps.Keys(s.days))
 	switch {
-	case len(days) == 0 && s.early != nil: // the clock is behind all lines
+	case len(s.days) > 0:
+		return s.withFileDays().coverage(now)
+	case s.early != nil: // the clock is behind all lines
 		return s.early.Coverage(now)
-	case len(days) == 0:
-		return c
 	}
+	return Coverage{calendar: s.calendar}
+}
+
+func (s *Survey) coverage(now time.Time) Coverage {
+	c := Coverage{calendar: s.calendar}
+	days := slices.Sorted(maps.Keys(s.days))
 	first, last := s.days[days[0]].first, s.days[days[len(days)-1]].last
 	for d, a := range cmp.Or(s.early, &Survey{}).days {
 		if d > last.day() {
@@ -175,11 +221,14 @@ func (s *Survey) isSummed(days []int) bool {
 
 // knownUntil returns, for each covered day, the time up to which no line is missing.
 func (s *Survey) knownUntil(days []int, summed bool, present wallTime) map[int]wallTime {
-	until, spans := map[int]wallTime{}, slices.Collect(maps.Keys(s.spans))
+	spans := maps.Clone(s.spans)
 	for _, has := range s.imports {
-		spans = append(spans, spansOf(has)...)
+		for _, span := range spansOf(has) {
+			spans[[2]int{span.First, span.Last}] = true
+		}
 	}
-	for _, span := range spans {
+	until := map[int]wallTime{}
+	for span := range spans {
 		for d := max(span[0], days[0]); d <= min(span[1], days[len(days)-1]); d++ {
 			until[d] = wallTime(d+1) * day
 		}
@@ -213,15 +262,18 @@ func coverClosedWeekdays(until map[int]wallTime, days []int) {
 	}
 }
 
+// closingWeeks is the number of earlier weeks with which the end of a last day is compared.
+const closingWeeks = 12
+
 // isFinished reports whether an export that ends on the last of the days has that whole day. With
 // times of day, its last line must not be over an hour earlier than on all of the last twelve such
 // weekdays. Without them, it must have been imported after that day.
 func (s *Survey) isFinished(days []int, present wallTime) bool {
-	const weeks, minWeekdays = 12, 3
+	const minWeekdays = 3
 	today := days[len(days)-1]
 	var closings, sameWeekday []wallTime
 	hasTimes := false
-	for i := len(days) - 2; i >= 0 && today-days[i] <= 7*weeks; i-- {
+	for i := len(days) - 2; i >= 0 && today-days[i] <= 7*closingWeeks; i-- {
 		a := s.days[days[i]]
 		closings, hasTimes = append(closings, a.last%day), hasTimes || a.first != a.last
 		if (today-days[i])%7 == 0 {

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/dialects"
@@ -62,6 +63,7 @@ type File struct {
 	first int
 	// stepStart is nil unless the schema has totals; see totals.StepStarts.
 	stepStart func(time float64, ahead int) float64
+	days      []totals.Span // of all nodes, if the schema has totals
 }
 
 // ScoredPeriods returns the number of periods whose predictions the replay evaluates. It excludes
@@ -106,9 +108,12 @@ func Read(s Source) (*File, error) {
 	f.Skipped.Warnings = append(f.Skipped.Warnings, warning...)
 	if schemas.HasTotals(s.Schema) { // the lines of a step stay together
 		f.stepStart = totals.StepStarts(s.Schema)
+		days := totals.NewDays(s.Schema, time.Now())
 		for i := range rows {
+			days.AddTime(rows[i].time)
 			rows[i].time = f.stepStart(rows[i].time, 0)
 		}
+		f.days = days.Spans()
 	}
 	oldest, newest := rows[0].time, rows[len(rows)-1].time
 	f.calendar, err = newCalendar(s.Every, dates, s.Schema.Zone(), oldest, newest)

@@ -61,7 +61,8 @@ func (f *File) eachTotal(lines []timedRow, each func(q query, start float64)) er
 	if err != nil {
 		return err
 	}
-	table, recipe := totals.Of(job, time.Now(), rows), totals.NewRecipe(job)
+	table := totals.OfShop(job, time.Now(), f.days, rows)
+	recipe := totals.NewRecipe(job)
 	attributes := map[*totals.Series]Row{}
 	for i, row := range rows {
 		series, _ := recipe.Locate(table, row)

@@ -20,6 +20,7 @@ func (c Config) sumLines() (tables []*totals.Table, keys []*record, lines int, _
 	c.Schema = s
 	var surveys []*totals.Survey
 	nodes, now := map[string]int{}, time.Now()
+	days := totals.NewDays(s, now)
 	err := c.eachLine(func(key string, line schemas.Row) {
 		if _, seen := nodes[key]; !seen {
 			nodes[key] = len(keys)
@@ -31,6 +32,7 @@ func (c Config) sumLines() (tables []*totals.Table, keys []*record, lines int, _
 			keys = append(keys, &record{nodeKey: key})
 		}
 		surveys[nodes[key]].Add("", line, now.Unix(), now.Unix())
+		days.Add(line)
 		lines++
 	})
 	if err != nil || lines == 0 {
@@ -38,6 +40,9 @@ func (c Config) sumLines() (tables []*totals.Table, keys []*record, lines int, _
 	}
 	var builders []*totals.Builder
 	for _, survey := range surveys {
+		if len(c.Files) == 1 { // otherwise each node has its own file
+			survey.Cover(days.Spans(), now.Unix())
+		}
 		builders = append(builders, totals.NewBuilder(s, s.History, survey.Coverage(now)))
 	}
 	c.Skipped = nil // already reported

@@ -48,6 +48,25 @@ func mustLoad(t *testing.T, c Config) *fleet {
 	return f
 }
 
+func TestQuietShopHasTheStepsOfTheWholeFile(t *testing.T) {
+	c := dailyLines(t, 60, func(day int) []string {
+		if day < 55 {
+			return []string{"busy,tea,0,9", "kiosk,tea,0,1"}
+		}
+		return []string{"busy,tea,0,9"}
+	})
+	c.NodesBy = "shop"
+	tables, _, _, err := c.sumLines()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, table := range tables {
+		if got := table.Census().Known; got != 60 {
+			t.Errorf("a shop has %d known days, want 60", got)
+		}
+	}
+}
+
 func TestNoForecastOfTotalsStartsInTheTrainingPeriod(t *testing.T) {
 	for nodesBy, shops := range map[string]float64{"": 2, "shop": 1} {
 		c := dailyLines(t, 60, risingLines)

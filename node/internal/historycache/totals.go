@@ -3,6 +3,7 @@ package historycache
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"choir.example/internal/data/schemas"
@@ -20,6 +21,7 @@ type Totals struct {
 type summed struct {
 	Totals
 	survey  *totals.Survey
+	files   []store.FileDays
 	checked time.Time // when the coverage was last computed
 	// digests holds each block's sum of totals.Table.Digest, and digest their sum.
 	digests map[store.BlockVersion]uint64
@@ -52,8 +54,8 @@ func (l *Lookup) Totals() (Totals, error) {
 	return Totals{}, fmt.Errorf("sum the lines of table %s: %w", l.job.Name, f.err)
 }
 
-// updateTotals sums all lines again, unless only those of unknown steps have changed. A shop that
-// posts today's lines one by one therefore costs one pass a day.
+// updateTotals sums all lines again, unless the files are the same and only lines of unknown steps
+// have changed. A shop that posts today's lines one by one therefore costs one pass a day.
 func (f *follower) updateTotals(next *store.Snapshot, h *schemas.History) error {
 	s, now := f.summed, next.Now()
 	if s == nil || f.snapshot.Err() != nil || s.Schema() != next.Schema() {
@@ -61,6 +63,10 @@ func (f *follower) updateTotals(next *store.Snapshot, h *schemas.History) error 
 	}
 	if f.snapshot.Revision() == next.Revision() && now.Sub(s.checked).Abs() < time.Minute {
 		return nil
+	}
+	// A survey cannot forget a deleted file, or the lines that a new file has removed.
+	if !slices.EqualFunc(s.files, next.FileDays(), sameImport) {
+		return f.sum(next, h)
 	}
 	digests, digest := map[store.BlockVersion]uint64{}, uint64(0)
 	for block := range next.Blocks() {
@@ -81,11 +87,16 @@ func (f *follower) updateTotals(next *store.Snapshot, h *schemas.History) error 
 	return nil
 }
 
+func sameImport(a, b store.FileDays) bool { return a.Import == b.Import && a.Time == b.Time }
+
 // sum reads all lines twice: to find the known steps, and to add them up.
 func (f *follower) sum(sn *store.Snapshot, h *schemas.History) error {
 	f.discard()
-	s := &summed{survey: totals.NewSurvey(sn.Schema(), h), checked: sn.Now(),
+	s := &summed{survey: totals.NewSurvey(sn.Schema(), h), files: sn.FileDays(), checked: sn.Now(),
 		digests: map[store.BlockVersion]uint64{}}
+	for _, file := range s.files {
+		s.survey.Cover(file.Spans, file.Time)
+	}
 	for block := range sn.Blocks() {
 		if err := f.surveyBlock(s.survey, sn, block); err != nil {
 			return err
@@ -115,8 +126,7 @@ func (f *follower) surveyBlock(s *totals.Survey, sn *store.Snapshot, block int) 
 	if err := sn.Read(block, &f.new); err != nil || sn.IsFeedback(block) {
 		return err
 	}
-	source, days := sn.Source(block)
-	s.Cover(days)
+	source := sn.ImportOf(block)
 	for i, m := range f.new.Meta {
 		s.Add(source, f.new.Row(i), m.FirstSeen, m.Arrived)
 	}

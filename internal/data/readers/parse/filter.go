@@ -63,10 +63,12 @@ func (f *tableReader) nextSelected() (line int, texts []string, err error) {
 }
 
 func (f *tableReader) skipFiltered(texts []string) error {
+	var label string
 	if at := slices.Index(f.columns, f.label); at >= 0 {
-		f.noteSkippedLabel(texts[at])
+		label = texts[at]
+		f.noteSkippedLabel(label)
 	}
-	if o := f.omitted(); o != nil && o.time >= 0 {
+	if o := f.omitted(); o.wantsTime(label) {
 		if at := slices.Index(f.columns, o.time); at >= 0 {
 			return f.omitFiltered(texts[at])
 		}
@@ -99,8 +101,9 @@ func (f *LineReader) nextSelected() ([]byte, error) {
 }
 
 func (f *LineReader) skipFiltered(object map[string]any) error {
-	f.noteSkippedLabel(memberText(object, schemas.NamesOf(f.schema, f.schema.Label)))
-	if o := f.omitted(); o != nil && o.time >= 0 {
+	label := memberText(object, schemas.NamesOf(f.schema, f.schema.Label))
+	f.noteSkippedLabel(label)
+	if o := f.omitted(); o.wantsTime(label) {
 		for name, value := range object {
 			if f.column(name) == o.time {
 				return f.omitFiltered(CellText(value))

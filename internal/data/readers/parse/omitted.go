@@ -22,7 +22,7 @@ const (
 	// totals, repeated headers and rows without any value are not reported.
 	OmittedBad
 	// OmittedFiltered is a row that Config.Filter does not select. It has only its time, and is
-	// reported only if that can be read.
+	// reported only if that can be read. A line of a schema with totals must also have its label.
 	OmittedFiltered
 )
 
@@ -98,6 +98,17 @@ func (f *rowReader) omitBad() error {
 	f.publish(rowInfo{})
 	defer f.rollBack()
 	return o.report(o.row, OmittedBad)
+}
+
+// wantsTime reports whether to report a filtered row with the given label. Lines that await their
+// quantity must not turn a day into one without sales. o may be nil.
+func (o *omissions) wantsTime(label string) bool {
+	if o == nil || o.time < 0 {
+		return false
+	}
+	label = strings.TrimSpace(label)
+	return !schemas.HasTotals(o.schema) ||
+		!schemas.IsBlank(label) && !slices.Contains(o.fields.missing, label)
 }
 
 // omitFiltered reports a row that the filter leaves out, given the text of its time.
