@@ -25,6 +25,8 @@ var (
 	looseClock = regexp.MustCompile(
 		`^(上午|下午)? ?(\d\d?)(?:[:时](\d\d)(?:[:分](\d\d(?:\.\d+)?))?)?[时分秒]?` +
 			`[ \x{202f}]?(AM|PM)? ?(Z|[+-]\d\d(?::?\d\d)?)?$`)
+	// dottedClock matches 11.35 and 11.35.20 PM. They are times of day only after a date.
+	dottedClock = regexp.MustCompile(`^\d\d?\.\d\d(?:\.\d\d)?(?: ?[AP]M)?$`)
 	// abbreviatedZone matches a time of day that is followed by a zone such as IST or CEST. The
 	// abbreviation does not determine an offset (IST is used in India, Ireland and Israel), so the
 	// time is read like one without a zone.
@@ -55,6 +57,9 @@ func strictTime(text string) string {
 		return start.Format(time.DateOnly)
 	} else {
 		return ""
+	}
+	if dottedClock.MatchString(clock) {
+		clock = strings.ReplaceAll(clock, ".", ":")
 	}
 	if strings.HasSuffix(clock, "T") {
 		clock = abbreviatedZone.ReplaceAllString(clock, "$1")
