@@ -81,23 +81,32 @@ func (c *collection) detectGroup() (name string) {
 
 // mayNameGroups reports whether the column's name and values are like those of an order number.
 func (p *profile) mayNameGroups() bool {
-	h, numbers := p.header, p.fits(schemas.Numeric)
+	switch h := p.header; {
+	case !p.holdsCodes():
+		return false
+	case h.Reference:
+		return h.ID || 2*p.digits > p.values
+	// Serial numbers lie close together, unlike amounts.
+	case p.fits(schemas.Numeric) && !h.ID && p.high > 2*p.low:
+		return false
+	}
+	return p.mayBeSaleNumber()
+}
+
+// holdsCodes reports whether the column can be stored as a hash, and may identify something other
+// than a product, a person or a time.
+func (p *profile) holdsCodes() bool {
+	h := p.header
 	unreadable := func(text string) bool {
 		return schemas.FromText(&schemas.Column{Kind: schemas.Key}, text, make([]float64, 2)) != nil
 	}
 	switch {
 	case p.kind != "", p.unusable != "" || p.lists || p.long || p.rounded || !schemas.Readable(p.name),
 		h.Thing() || h.Contact || h.Person && !h.Name || h.Time || p.isDates(),
-		numbers && (!p.whole || p.hasUnits()),
-		slices.ContainsFunc(p.distinct(maxInspected), unreadable):
-		return false
-	case h.Reference:
-		return h.ID || 2*p.digits > p.values
-	// Serial numbers lie close together, unlike amounts.
-	case numbers && !h.ID && p.high > 2*p.low:
+		p.fits(schemas.Numeric) && (!p.whole || p.hasUnits()):
 		return false
 	}
-	return 2*p.digits > p.values && 2*p.blanks < p.values && p.personalValues() == ""
+	return !slices.ContainsFunc(p.distinct(maxInspected), unreadable)
 }
 
 // groupedRows returns the number of rows that repeat an earlier value of the column, if these
@@ -113,6 +122,7 @@ func (d *drafter) groupedRows(p *profile, witnesses []*profile) int {
 		!p.header.Reference && len(repeats) < fewRows {
 		return 0
 	}
+	looksPersonal := !p.header.Reference && p.personalValues() != ""
 	dated, together := false, false
 	for _, other := range witnesses {
 		switch {
@@ -120,7 +130,9 @@ func (d *drafter) groupedRows(p *profile, witnesses []*profile) int {
 		case d.namesCustomers(other) && agreement(repeats, d.cells(other)) < minAgreement:
 			return 0
 		case !d.namesCustomers(other) && 2*other.values >= d.logged-len(repeats):
-			dated, together = true, together || d.shareTime(p, repeats, other)
+			dated = true
+			together = together || d.shareTime(p, repeats, other) &&
+				(!looksPersonal || rarelyReturns(repeats, d.instants(other)))
 		}
 	}
 	if d.namesCustomers(p) && !(together && p.header.Reference) {

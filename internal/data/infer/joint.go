@@ -174,10 +174,14 @@ func (c *collection) draft() (*Draft, error) {
 	}
 	if c.suggests {
 		c.suggestIdentity(all, out)
-	} else if err := c.setOwnerAndKey(all, out); err != nil {
-		return nil, err
-	} else if err := c.setHistory(all, out); err != nil {
-		return nil, err
+	} else {
+		if err := c.setOwnerAndKey(all, out); err != nil {
+			return nil, err
+		}
+		if err := c.setHistory(all, out); err != nil {
+			return nil, err
+		}
+		c.setSaleNumber(all, out)
 	}
 	c.setSplitBy(all, out.Schema)
 	return out, c.withhold(all, out)

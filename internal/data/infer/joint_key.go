@@ -12,9 +12,8 @@ import (
 )
 
 // A wrong choice of key column causes harm in later imports. If two different rows have the same
-// key, the file is rejected or one row overwrites the other. Having no key column is safer: rows
-// that are imported again are merely counted twice, with a warning. A key is therefore inferred
-// only if the columns' names or structure imply that it is unique.
+// key, the file is rejected or one row overwrites the other. A key is therefore inferred only if
+// the columns' names or structure imply that it is unique. See also salenumber.go.
 
 const (
 	// minKeyRows is the minimum number of rows needed to infer a key column. In a shorter file, a

@@ -9,8 +9,11 @@ import (
 	"unicode/utf8"
 )
 
-// Phones is the result of [Personal] for phone numbers. Barcodes can have the same format.
-const Phones = "phone numbers"
+// These results of [Personal] have formats that barcodes and order numbers can have too.
+const (
+	Phones = "phone numbers"
+	Cards  = "card numbers"
+)
 
 const streetWords = `street|st|road|rd|avenue|ave|av|lane|ln|drive|dr|boulevard|blvd|way|` +
 	`court|ct|place|pl|square|terrace|highway|hwy|parkway|close|crescent|apt|suite|box|` +
@@ -24,7 +27,7 @@ var forms = []struct {
 }{
 	{"e-mail addresses", regexp.MustCompile(`[\pL\d*]@[\pL\d]`)},
 	{"bank accounts", regexp.MustCompile(`(?i)\b[A-Z]{2}\d\d ?[A-Z\d]{4} ?\d{4}( ?[A-Z\d]){3,22}\b`)},
-	{"card numbers", regexp.MustCompile(`\b\d{4}([ -]\d{4,6}){2,3}\b|[*•xX]{4}[ -]?\d{4}\b`)},
+	{Cards, regexp.MustCompile(`\b\d{4}([ -]\d{4,6}){2,3}\b|[*•xX]{4}[ -]?\d{4}\b`)},
 	{Phones, regexp.MustCompile(`\+\d([ ()./-]{0,2}\d){7,}|\(\d{2,5}\) ?\d{3,5}[ -]?\d{3,}|` +
 		`\b\d{3}[ .-]\d{3,4}[.-]\d{4}\b|^0[1-9]([ /-]?\d){7,11}$|\b1[3-9]\d(\d{4}|\*{4})\d{4}\b`)},
 	{"IP addresses", regexp.MustCompile(
@@ -54,6 +57,25 @@ func Personal(text string) string {
 		}
 	}
 	return ""
+}
+
+// IsCard reports whether text has the length and the Luhn check digit of a payment card's number. One
+// in ten other numbers of that length passes too.
+func IsCard(text string) bool {
+	const minDigits, maxDigits = 13, 19
+	digits := strings.NewReplacer(" ", "", "-", "").Replace(text)
+	if len(digits) < minDigits || len(digits) > maxDigits || strings.Trim(digits, "0123456789") != "" {
+		return false
+	}
+	sum := 0
+	for i, digit := range digits {
+		n := int(digit - '0')
+		if (len(digits)-i)%2 == 0 {
+			n = 2*n/10 + 2*n%10
+		}
+		sum += n
+	}
+	return sum%10 == 0
 }
 
 // band matches a range of small or round numbers, such as 18-25 or $10,000 to $19,999.
