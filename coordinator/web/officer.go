@@ -216,7 +216,7 @@ func erasureCaveats(s *state.State) []string {
 	}
 	lines := oversight.Caveats(s.Moves, erasures...)
 	if len(erasures) > 0 {
-		lines = append(lines, oversight.CopiesNote)
+		lines = append(lines, oversight.LimitsNote)
 	}
 	return lines
 }

@@ -45,9 +45,8 @@ type tensor struct {
 // beyond this limit.
 const maxExampleInputs = 4
 
-// exampleOwner is the fictitious customer ID in a sample prediction. The ID is needed because a
-// node stores each prediction. If a stored prediction had no customer ID, every later erasure would
-// be reported as partial.
+// exampleOwner is the fictitious customer ID in a sample prediction. Requests should name their
+// customer, because a node caches them and an erasure must find them.
 const exampleOwner = "example"
 
 // predictExample requests a sample prediction from a node's HTTP server. `schema` is the job's
