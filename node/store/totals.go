@@ -26,9 +26,8 @@ func (sn *Snapshot) ImportOf(i int) string { return sn.block(i).ImportID }
 
 // FileDays is the period that an imported file covers.
 type FileDays struct {
-	Import string // the import's id
-	Time   int64  // of the import, in Unix seconds
-	Spans  []totals.Span
+	Time  int64 // of its import, in Unix seconds
+	Spans []totals.Span
 }
 
 // FileDays returns the periods of all imported files, including those that added no row. It leaves
@@ -36,7 +35,7 @@ type FileDays struct {
 func (sn *Snapshot) FileDays() (all []FileDays) {
 	for _, r := range sn.base.State().Imports {
 		if r.Days != nil && !r.Open && r.Lost == 0 {
-			all = append(all, FileDays{Import: r.ID, Time: r.Time.Unix(), Spans: r.Days})
+			all = append(all, FileDays{Time: r.Time.Unix(), Spans: r.Days})
 		}
 	}
 	return all

@@ -3,7 +3,7 @@ package historycache
 import (
 	"errors"
 	"fmt"
-	"slices"
+	"reflect"
 	"time"
 
 	"choir.example/internal/data/schemas"
@@ -65,7 +65,7 @@ func (f *follower) updateTotals(next *store.Snapshot, h *schemas.History) error 
 		return nil
 	}
 	// A survey cannot forget a deleted file, or the lines that a new file has removed.
-	if !slices.EqualFunc(s.files, next.FileDays(), sameImport) {
+	if !reflect.DeepEqual(s.files, next.FileDays()) {
 		return f.sum(next, h)
 	}
 	digests, digest := map[store.BlockVersion]uint64{}, uint64(0)
@@ -86,8 +86,6 @@ func (f *follower) updateTotals(next *store.Snapshot, h *schemas.History) error 
 	s.Table, s.digests, s.checked = same, digests, now
 	return nil
 }
-
-func sameImport(a, b store.FileDays) bool { return a.Import == b.Import && a.Time == b.Time }
 
 // sum reads all lines twice: to find the known steps, and to add them up.
 func (f *follower) sum(sn *store.Snapshot, h *schemas.History) error {
