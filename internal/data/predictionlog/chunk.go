@@ -5,14 +5,23 @@ import (
 	"math/bits"
 	"slices"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/encoding/canon"
 )
+
+// recordsMark precedes the names of Header.Identity in a chunk whose entries have records. No column
+// has this name.
+const recordsMark = ""
 
 // Encode returns a chunk without entries.
 func (h Header) Encode() []byte {
 	var w canon.Writer
-	w.Uint(uint64(len(h.Identity)))
-	for _, name := range h.Identity {
+	names := h.Identity
+	if !h.keysOnly {
+		names = append([]string{recordsMark}, names...)
+	}
+	w.Uint(uint64(len(names)))
+	for _, name := range names {
 		w.String(name)
 	}
 	writeNumbers(&w, h.Constant)
@@ -20,10 +29,14 @@ func (h Header) Encode() []byte {
 	return w.Buf
 }
 
-// Append appends the entry to a chunk.
-func (e *Entry) Append(chunk []byte) []byte {
+// Append appends an entry to a chunk with this header.
+func (h *Header) Append(chunk []byte, e *Entry) []byte {
 	w := canon.Writer{Buf: chunk}
 	w.Uint(uint64(e.Key))
+	if !h.keysOnly {
+		w.Uint(uint64(e.Record ^ e.Key))
+		w.String(string(e.Aliases))
+	}
 	w.Int(e.At)
 	for _, list := range e.lists() {
 		writeNumbers(&w, *list)
@@ -42,9 +55,19 @@ func Decode(chunk []byte, each func(*Header, *Entry)) error {
 	for range r.Len(1) {
 		h.Identity = append(h.Identity, r.String())
 	}
+	h.keysOnly = len(h.Identity) == 0 || h.Identity[0] != recordsMark
+	if !h.keysOnly {
+		h.Identity = h.Identity[1:]
+	}
 	h.Constant, h.Mean = readNumbers(r, nil), readNumbers(r, nil)
 	for r.More() {
-		e.Key, e.At = Key(r.Uint()), r.Int()
+		e.Key = Key(r.Uint())
+		e.Record = e.Key
+		if !h.keysOnly {
+			e.Record ^= Key(r.Uint())
+			e.Aliases = records.Aliases(r.Bytes())
+		}
+		e.At = r.Int()
 		for _, list := range e.lists() {
 			*list = readNumbers(r, *list)
 		}

@@ -1,17 +1,18 @@
 // Package predictionlog is the format of a table's prediction log, which keeps a model's first
-// prediction for each row key. A table stores the log in named values, so it is sealed, backed up
+// prediction for each row. A table stores the log in named values, so it is sealed, backed up
 // and dropped with the rows:
 //
 //	predictions/MODEL/DAY/RELEASE/SCHEMA/N   a chunk: a Header, and then entries
 //	prediction schemas/SCHEMA                the release's schema, which describes the inputs
 //
-// The log holds no outcomes. Readers find them in the table, by key.
+// The log holds no outcomes. It files each prediction under its record (see Filing), and a Matcher
+// pairs the predictions of a record with the table's lines.
 package predictionlog
 
 import (
-	"encoding/binary"
 	"time"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 )
 
@@ -23,21 +24,15 @@ func Lifetime(table *schemas.Schema) time.Duration {
 	return 90*24*time.Hour + schemas.LabelDelay(table)
 }
 
-// Key is a row key, shortened to 64 uniformly distributed bits.
-type Key uint64
-
-// KeyOf returns the key of a table's row, if it has one.
-func KeyOf(keys *schemas.Keys, row schemas.Row) (Key, bool) {
-	hash, ok := keys.Of(row)
-	return Key(binary.BigEndian.Uint64(hash[:])), ok
-}
-
 // Entry is one prediction.
 type Entry struct {
+	// Key is unique among a model's predictions. It equals Record if that identifies a single row.
 	Key      Key
-	At       int64       // Unix time of the request
-	Identity []float64   // the table's values of Header.Identity
-	Inputs   schemas.Row // in the release's schema; see Keeps
+	Record   Key             // see Filing
+	Aliases  records.Aliases // of the customer
+	At       int64           // Unix time of the request
+	Identity []float64       // the table's values of Header.Identity
+	Inputs   schemas.Row     // in the release's schema; see Keeps
 	// History holds the history features. They summarise other rows, so the table empties it
 	// whenever it destroys any row.
 	History []float64
@@ -69,10 +64,36 @@ type Header struct {
 	// Mean is the mean of Entry.Shared on the rows behind Constant. It is empty unless the node
 	// personalises the release; see scorecard.Offset.
 	Mean []float64
+
+	keysOnly bool // the chunk is from version 6, whose entries have no records and aliases
 }
 
-// Batch holds new predictions of one release. The table sets their identities and, except for
-// forecasts of totals, their keys.
+// SetIdentity puts an entry's owners and time into a row of a schema, usually the table's.
+func (h *Header) SetIdentity(s *schemas.Schema, row schemas.Row, e *Entry) {
+	for i, name := range h.Identity {
+		k := schemas.ColumnIndex(s, name)
+		// A repair may have fallen back to an older schema, with fewer columns or listed owners.
+		if k >= 0 && (s.Columns[k].Categories == nil || e.Identity[i] <= s.Columns[k].Max) {
+			at, _ := s.Place(name)
+			row[at] = e.Identity[i]
+		}
+	}
+}
+
+// IdentityColumns returns the names for Header.Identity.
+func IdentityColumns(table *schemas.Schema) (names []string) {
+	for i := range table.Columns {
+		if c := &table.Columns[i]; isIdentity(c) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+func isIdentity(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Time }
+
+// Batch holds new predictions of one release. The table sets their identities. Forecasts of totals
+// bring their own keys; the others get them from SetKeys.
 type Batch struct {
 	Model   string
 	Release uint64
@@ -85,13 +106,13 @@ type Batch struct {
 	Bound Key
 }
 
-// Counts says what became of new predictions. It omits repeated keys, erased or expired rows,
+// Counts says what became of new predictions. It omits repeats, erased or expired rows,
 // and keys outside the sample.
 type Counts struct {
 	Logged  int `json:"logged"`
-	Known   int `json:"known,omitempty"` // the table already had the outcome
-	NoKey   int `json:"no_key,omitempty"`
-	NoOwner int `json:"no_owner,omitempty"` // named neither an owner nor a stored key
+	Known   int `json:"known,omitempty"`    // the table already had the outcome
+	NoKey   int `json:"no_key,omitempty"`   // lacked a value of RecordColumns
+	NoOwner int `json:"no_owner,omitempty"` // named neither an owner nor a stored record
 	Lost    int `json:"lost,omitempty"`     // could not be written
 }
 

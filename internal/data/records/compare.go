@@ -59,8 +59,8 @@ func (l *Layout) equalIn(r role, a, b *Line) bool {
 	return true
 }
 
-// agreement counts the inputs and items that both lines have, and those among them that are equal.
-func (l *Layout) agreement(a, b *Line) (equal, compared int) {
+// Agreement counts the inputs and items that both lines have, and those among them that are equal.
+func (l *Layout) Agreement(a, b *Line) (equal, compared int) {
 	for i := range l.columns {
 		c := &l.columns[i]
 		if c.role != input && c.role != item || c.isEmpty(a.Row) || c.isEmpty(b.Row) {
@@ -91,7 +91,7 @@ func (l *Layout) Differences(stored, incoming *Line) Signs {
 		Customer: l.otherCustomer(stored, incoming)}
 	// A line with the same item is the same line, whatever became of its quantity and price.
 	if !l.hasItem || !l.equalIn(item, stored, incoming) {
-		equal, compared := l.agreement(stored, incoming)
+		equal, compared := l.Agreement(stored, incoming)
 		signs.MostInputs = 2*equal < compared
 	}
 	return signs

@@ -162,7 +162,7 @@ func (p *pairing) pairSimilar(by []*column, accepts func(stored, incoming *Line)
 		best := Unpaired
 		maxEqual := -1
 		for k, i := range group[:min(len(group), maxCandidates)] {
-			equal, _ := p.agreement(&p.stored[i], line)
+			equal, _ := p.Agreement(&p.stored[i], line)
 			if equal > maxEqual && accepts(&p.stored[i], line) {
 				best = k
 				maxEqual = equal

@@ -125,10 +125,20 @@ func (s *Schema) Keyed() bool {
 	return false
 }
 
+// HasRecords reports whether a schema has a key, an order number or a time. Only then can a
+// prediction be paired with the row that later brings its outcome.
+func HasRecords(s *Schema) bool {
+	return slices.ContainsFunc(s.Columns,
+		func(c Column) bool { return c.Key || c.Group && !c.Owner || c.Kind == Time })
+}
+
 // CanLogPredictions reports whether LogPredictions would have an effect. Recommenders have no log.
 func CanLogPredictions(s *Schema) bool {
-	return HasTotals(s) || s.Keyed() && s.LabelColumn().Kind != ID && !HasTextLabel(s)
+	return HasTotals(s) || HasRecords(s) && s.LabelColumn().Kind != ID && !HasTextLabel(s)
 }
+
+// LogsWithoutKey reports whether a schema sets LogPredictions in a way that version 6 rejects.
+func LogsWithoutKey(s *Schema) bool { return s.LogPredictions && !s.Keyed() && !HasTotals(s) }
 
 // LogsPredictions reports whether a table has a prediction log. s may be nil.
 func LogsPredictions(s *Schema) bool { return s != nil && s.LogPredictions && CanLogPredictions(s) }

@@ -208,8 +208,8 @@ type Schema struct {
 	// NoCustomers is the owner's declaration that no row describes a customer, as in daily totals.
 	// Erasures skip the table. It is not part of a job's schema.
 	NoCustomers bool `json:"noCustomers,omitempty"`
-	// LogPredictions makes a node keep its first prediction for each key, and score it against the
-	// outcome. It requires a key or totals, and is not part of a job's schema.
+	// LogPredictions makes a node keep its first prediction for each row, and score it against the
+	// outcome. It requires a key, an order number or a time, and is not part of a job's schema.
 	LogPredictions bool `json:"logPredictions,omitempty"`
 	// ReplaceGroups makes a file replace the stored rows of the groups that it contains, so that
 	// exports may overlap. Dated rows without a group are added only if they are not stored yet. It
@@ -298,9 +298,9 @@ func (s *Schema) Validate() error {
 	if err := s.checkSplitBy(); err != nil {
 		return setting.At("splitBy", fmt.Errorf("schema %s: %w", s.Name, err))
 	}
-	if s.LogPredictions && !s.Keyed() && !HasTotals(s) {
-		return fmt.Errorf("schema %s: logPredictions requires a key; set key: true on the columns that "+
-			"identify a row, or remove logPredictions", s.Name)
+	if s.LogPredictions && !HasRecords(s) {
+		return fmt.Errorf("schema %s: logPredictions requires a key, an order number or a time, to pair "+
+			"a prediction with its outcome; add such a column, or remove logPredictions", s.Name)
 	}
 	if err := s.checkNoCustomers(); err != nil {
 		return setting.At("noCustomers", fmt.Errorf("schema %s: %w", s.Name, err))

@@ -92,7 +92,7 @@ func (s Settings) Table(job *schemas.Schema) (*schemas.Schema, error) {
 		c.Key, c.Shareable = slices.Contains(s.Key, c.Name), slices.Contains(s.Shareable, c.Name)
 		c.Aliases, c.Digest, c.Dim = s.Aliases[c.Name], "", 0
 	}
-	table.LogPredictions = s.LogPredictions && (table.Keyed() || schemas.HasTotals(&table))
+	table.LogPredictions = s.LogPredictions && schemas.HasRecords(&table)
 	table.ReplaceGroups = s.ReplaceGroups
 	label := table.LabelColumn()
 	label.NoneOf, label.Pending = s.NoneOf, s.Pending
