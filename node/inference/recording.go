@@ -38,7 +38,7 @@ func (s *Server) startRecording(m *release, p *prediction, grown *schemas.Schema
 	}
 	if schemas.HasTotals(b.Schema) {
 		m.historyFeatures.recordTotals(&b)
-	} else if b.Table.Keyed() {
+	} else {
 		s.recordRows(&b, m, p, grown)
 	}
 	if b.Rows == nil {

@@ -189,13 +189,13 @@ func (s *Server) identify(m *release, rows []schemas.Row, ids scoring.Identifier
 	switch {
 	case schemas.HasTotals(m.model.Schema):
 		return prediction{rows: rows, at: s.deps.Now()}
-	case !schemas.LogsPredictions(own) || !own.Keyed():
+	case !schemas.LogsPredictions(own):
 		return prediction{}
 	}
 	p := prediction{model: m.outline, rows: slices.Clone(rows), count: len(rows), at: s.deps.Now()}
 	p.extended, p.extendedRows = ids.Rows(own, len(rows))
 	// rowsForStore would complete a key from the model's input, which may be clamped or filled in.
-	for _, name := range schemas.NewKeys(own).Columns() {
+	for _, name := range predictionlog.RecordColumns(own) {
 		at, _ := own.Place(name)
 		from, to := m.model.Schema.Place(name)
 		for i, row := range p.extendedRows {

@@ -5,6 +5,7 @@ import (
 
 	"choir.example/internal/data/predictionlog"
 	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
 )
 
 // LogPredictions adds one model's predictions to the table's log, if its schema has one. asOf holds,
@@ -22,4 +23,9 @@ func (s *Store) LogPredictions(
 // Predictions returns the table's prediction log.
 func (sn *Snapshot) Predictions() predictionlog.Log {
 	return predictionlog.Log{Names: sn.base.State().ValueNames, Value: sn.base.Value}
+}
+
+// PredictionMatcher returns a matcher that pairs the log's predictions with the snapshot's rows.
+func (sn *Snapshot) PredictionMatcher() *predictionlog.Matcher {
+	return table.NewMatcher(sn.Schema(), sn.base.Value)
 }

@@ -66,6 +66,17 @@ func RecordColumns(table *schemas.Schema) []string {
 	return nil
 }
 
+// RecordName says what the columns of RecordColumns are, for a message.
+func RecordName(table *schemas.Schema) string {
+	switch records.KindOf(table) {
+	case records.Key:
+		return "key"
+	case records.Order:
+		return "order number"
+	}
+	return "time"
+}
+
 // LineKey returns the key of a line of a record. n tells equal lines apart, and counts from 0.
 func (f *Filing) LineKey(record Key, row schemas.Row, n int) Key {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 64), uint64(record))

@@ -30,10 +30,14 @@ type pair struct {
 	history []float64
 }
 
-// samplePairs returns some of the newest predictions that have an outcome, and that outcome's block.
+// position locates a row in a snapshot; see outcome.
+type position struct{ block, row int32 }
+
+// samplePairs returns some of the newest predictions that have an outcome, by the position of that
+// outcome's row, and the blocks of those rows.
 func (j *joinedLog) samplePairs(
 	periods []loggedPeriod, current *schemas.Schema,
-) (pairs map[predictionlog.Key]pair, blocks []int32, _ error) {
+) (pairs map[position]pair, blocks []int32, _ error) {
 	limit, taken := min(max(maxPairValues/current.Values(), livequality.MinRows), maxPairs), []int{0}
 	if j.table.Schema().LabelColumn().Kind == schemas.Boolean {
 		taken = []int{0, 0}
@@ -41,7 +45,7 @@ func (j *joinedLog) samplePairs(
 	if vectors.NeedsEncoder(current) {
 		limit = min(limit, maxEncodedPairs)
 	}
-	pairs = map[predictionlog.Key]pair{}
+	pairs = map[position]pair{}
 	// Read the finished periods first, because early outcomes may all have one label.
 	isFinished := func(p loggedPeriod) bool { return !p.Finished.IsZero() }
 	ordered := slices.Concat(slices.DeleteFunc(slices.Clone(periods), isFinished),
@@ -57,7 +61,7 @@ func (j *joinedLog) samplePairs(
 				class = int(o.label)
 			}
 			if release != nil && taken[class] < limit {
-				pairs[e.Key] = pair{release, slices.Clone(e.Inputs), slices.Clone(e.History)}
+				pairs[position{o.block, o.row}] = pair{release, slices.Clone(e.Inputs), slices.Clone(e.History)}
 				blocks = append(blocks, o.block)
 				taken[class]++
 			}
@@ -83,18 +87,17 @@ func (w *Monitor) compareInputs(
 	if err != nil || len(pairs) < livequality.MinRows {
 		return r, err
 	}
-	keys, toCurrent := schemas.NewKeys(own), schemas.NewTerms(own, current)
+	toCurrent := schemas.NewTerms(own, current)
 	lookup := w.Evaluator.Examples.Histories.Lookup(w.Evaluator.TableOf(g.release), current)
 	rewinders := map[*schemas.Schema]*rewinder{}
 	var before, after []schemas.Row
 	var batch store.Batch
 	for _, block := range blocks {
-		if err := cmp.Or(j.pause(), j.table.Read(int(block), &batch)); err != nil {
+		if err := cmp.Or(j.pause(), j.table.ReadWithWaiting(int(block), &batch)); err != nil {
 			return r, err
 		}
 		for i := range batch.Len() {
-			key, _ := predictionlog.KeyOf(keys, batch.Row(i))
-			p, sampled := pairs[key]
+			p, sampled := pairs[position{block, int32(i)}]
 			if !sampled {
 				continue
 			}

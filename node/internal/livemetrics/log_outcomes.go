@@ -14,15 +14,17 @@ import (
 	"choir.example/node/store"
 )
 
-// outcome is what a table knows about the key of a logged prediction.
+// outcome is what a table knows about a logged prediction.
 type outcome struct {
-	key       predictionlog.Key
-	predicted int64 // Unix time
+	key, record predictionlog.Key
+	predicted   int64 // Unix time
 	// arrived is when the final label was last stored, or 0 while the prediction is open. A
 	// correction does not change firstArrived.
 	arrived, firstArrived int64
 	label                 float64 // in the table's schema
-	period, block         int32
+	period                int32
+	block, row            int32 // where Snapshot.ReadWithWaiting finds the row
+	repeat                bool  // an earlier prediction was for the same row, so this one does not count
 	group, cluster        int32 // see schemas.GroupCounter
 	held                  bool  // in the test split, whose results stay on the node
 }
@@ -40,9 +42,12 @@ type joinedLog struct {
 	// low and high bound the predicted numbers and the labels.
 	low, high float64
 	schemas   memo.Last[string, *schemas.Schema]
+
+	groups, clusters *schemas.GroupCounter
+	labelAt          int
 }
 
-// blockArrivals caches the latest arrival in each block. Older blocks have no outcomes.
+// blockArrivals caches the latest result of lastChange in each block. Older blocks have no outcomes.
 type blockArrivals struct {
 	from   *store.Snapshot // closed; versions are valid until it reports an error
 	latest map[store.BlockVersion]int64
@@ -57,7 +62,8 @@ func (j *joinedLog) readKeys(model string) (oldest int64, _ error) {
 	oldest, j.low, j.high = math.MaxInt64, math.Inf(1), math.Inf(-1)
 	for i, of := range j.periods {
 		err := j.each(of, func(h *predictionlog.Header, e *predictionlog.Entry) {
-			j.outcomes = append(j.outcomes, outcome{key: e.Key, predicted: e.At, period: int32(i)})
+			j.outcomes = append(j.outcomes,
+				outcome{key: e.Key, record: e.Record, predicted: e.At, period: int32(i)})
 			oldest = min(oldest, e.At)
 			j.cover(e.Shared[0], e.Served()[0], h.Constant[0])
 			j.cover(e.Naive...)
@@ -87,16 +93,45 @@ func (j *joinedLog) join(model string, rows *examples.Reader, known *blockArriva
 	if j.totals != nil {
 		return j.joinTotals()
 	}
-	if !j.table.Schema().Keyed() { // the log has only forecasts of another release
-		return nil
-	}
 	own := *j.table.Schema()
 	own.SplitBy = rows.DatedSchema().SplitBy
-	groups, clusters := schemas.NewGroupCounter(&own), schemas.NewClusterCounter(&own)
-	keys, label, next := schemas.NewKeys(&own), own.LabelPlace(), map[store.BlockVersion]int64{}
+	j.groups = schemas.NewGroupCounter(&own)
+	j.clusters = schemas.NewClusterCounter(&own)
+	j.labelAt = own.LabelPlace()
+	matcher := j.table.PredictionMatcher()
+	if !matcher.ByKey() {
+		return j.joinLines(model, matcher, oldest, known)
+	}
+	return j.eachRowSince(oldest, known, func(r storedRow) {
+		key, _ := matcher.Of(r.values)
+		if o := j.outcomeOf(key); o != nil && lastChange(&r.meta) >= o.predicted {
+			j.close(o, r)
+		}
+	})
+}
+
+// storedRow is a row with its position in the snapshot.
+type storedRow struct {
+	values     schemas.Row
+	meta       store.Meta
+	block, row int32
+}
+
+// lastChange returns when a row's label was last stored, or the end of time while the row waits.
+func lastChange(m *store.Meta) int64 {
+	if m.Waiting {
+		return math.MaxInt64
+	}
+	return max(m.Arrived, m.Matured)
+}
+
+// eachRowSince visits the rows that are open, or have changed since a time. Their values are valid
+// during the call.
+func (j *joinedLog) eachRowSince(oldest int64, known *blockArrivals, do func(storedRow)) error {
 	if known.from != nil && known.from.Err() != nil {
 		known.latest = nil
 	}
+	next := map[store.BlockVersion]int64{}
 	var batch store.Batch
 	for block := range j.table.Blocks() {
 		version := j.table.Version(block)
@@ -105,27 +140,44 @@ func (j *joinedLog) join(model string, rows *examples.Reader, known *blockArriva
 		if seen && latest < oldest {
 			continue
 		}
-		if err := cmp.Or(j.pause(), j.table.Read(block, &batch)); err != nil {
+		err := j.eachRowOf(int32(block), &batch, func(r storedRow) {
+			next[version] = max(next[version], lastChange(&r.meta))
+			if lastChange(&r.meta) >= oldest {
+				do(r)
+			}
+		})
+		if err != nil {
 			return err
 		}
-		for i := range batch.Meta {
-			m, row := &batch.Meta[i], batch.Row(i)
-			arrived := max(m.Arrived, m.Matured)
-			latest = max(latest, arrived)
-			if arrived < oldest {
-				continue
-			}
-			key, _ := predictionlog.KeyOf(keys, row)
-			if o := j.outcomeOf(key); o != nil && arrived >= o.predicted {
-				*o = outcome{key, o.predicted, arrived, examples.ArrivalOf(m), row[label], o.period,
-					int32(block), int32(groups.Add(row)), int32(clusters.Add(row)), m.Part == store.Held}
-				j.cover(o.label)
-			}
-		}
-		next[version] = latest
 	}
 	*known = blockArrivals{j.table, next}
 	return nil
+}
+
+func (j *joinedLog) eachRowOf(block int32, batch *store.Batch, do func(storedRow)) error {
+	if err := cmp.Or(j.pause(), j.table.ReadWithWaiting(int(block), batch)); err != nil {
+		return err
+	}
+	for i, m := range batch.Meta {
+		do(storedRow{batch.Row(i), m, block, int32(i)})
+	}
+	return nil
+}
+
+// close gives a prediction the outcome of its row, unless that is open.
+func (j *joinedLog) close(o *outcome, r storedRow) {
+	if r.meta.Waiting {
+		return
+	}
+	o.arrived = lastChange(&r.meta)
+	o.firstArrived = examples.ArrivalOf(&r.meta)
+	o.label = r.values[j.labelAt]
+	o.block = r.block
+	o.row = r.row
+	o.group = int32(j.groups.Add(r.values))
+	o.cluster = int32(j.clusters.Add(r.values))
+	o.held = r.meta.Part == store.Held
+	j.cover(o.label)
 }
 
 func (j *joinedLog) cover(numbers ...float64) {

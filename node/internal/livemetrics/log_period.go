@@ -39,7 +39,9 @@ func (p loggedPeriod) isMostlyOpen() bool { return p.Open > p.Closed && p.Finish
 func (j *joinedLog) summarise() []loggedPeriod {
 	all := make([]loggedPeriod, len(j.periods))
 	for i := range j.outcomes {
-		all[j.outcomes[i].period].add(&j.outcomes[i])
+		if o := &j.outcomes[i]; !o.repeat {
+			all[o.period].add(o)
+		}
 	}
 	for i, of := range j.periods {
 		all[i].source, all[i].Day, all[i].Release = of, of.Day, of.Release

@@ -43,7 +43,8 @@ func (l *LogStatus) lines(scored, all bool) (lines []string) {
 	case l == nil:
 		return nil
 	case scored && !l.Enabled:
-		lines = append(lines, rescored+"for those, the table needs a key and logPredictions: true")
+		lines = append(lines, rescored+"for those, the table needs logPredictions: true, and a key, "+
+			"an order number or a time")
 	case scored && !l.InUse:
 		lines = append(lines, rescored+"too few logged predictions have a recent outcome")
 	}
@@ -51,7 +52,7 @@ func (l *LogStatus) lines(scored, all bool) (lines []string) {
 		line := fmt.Sprintf("the log has %s, of which %.0f %% are still open",
 			format.Count(l.Predictions, "prediction"), 100*float64(l.Open)/float64(l.Predictions))
 		if l.Predictions >= predictionlog.Capacity {
-			line += "; it is full, and samples by key"
+			line += "; it is full, and keeps a sample"
 		}
 		lines = append(lines, line)
 	}
@@ -62,8 +63,8 @@ func (l *LogStatus) lines(scored, all bool) (lines []string) {
 		}
 	}
 	skipped(l.SinceStart.Known, "the table already had the outcome; "+livequality.OpenRowsHint)
-	skipped(l.SinceStart.NoKey, "the request lacked a usable key")
-	skipped(l.SinceStart.NoOwner, "the request named neither an owner nor a stored key")
+	skipped(l.SinceStart.NoKey, "the request lacked a usable key, order number or time")
+	skipped(l.SinceStart.NoOwner, "the request named neither an owner nor a stored key or order")
 	skipped(l.SinceStart.Lost, "the table was busy or could not be written")
 	const maxChanges = 5
 	for i, c := range l.Inputs.Changes {

@@ -4,33 +4,35 @@ import (
 	"time"
 
 	"choir.example/internal/data/predictionlog"
-	"choir.example/internal/data/schemas"
 )
 
 // file describes the file that a model is scoring.
 type file struct {
 	counts predictionlog.Counts
 	bound  predictionlog.Key // see predictionlog.Batch.Bound
-	active time.Time         // when the last batch arrived
+	seen   predictionlog.EqualLines
+	active time.Time // when the last batch arrived
 }
 
 // AddFromFile is Add for a batch of a file. It waits while the queue is long, so that no prediction
-// is lost however fast they come.
+// is lost however fast they come. Calls must not overlap.
 func (r *Recorder) AddFromFile(s *Served) {
 	r.mu.Lock()
-	f, long := r.files[s.Model], r.bytes > fileBytes
+	f := r.files[s.Model]
+	long := r.bytes > fileBytes
 	f.active = time.Now()
+	if f.seen == nil {
+		f.seen = predictionlog.EqualLines{}
+	}
 	r.files[s.Model] = f
 	r.mu.Unlock()
 	if long {
 		r.TryFlush()
 	}
-	if f.bound > 0 {
-		s.keepBelow(f.bound)
-	}
+	s.SetKeys(f.seen, f.bound) // most of a large file lies outside a full log's sample
 	if len(s.Entries) > 0 {
 		s.fromFile = true
-		r.Add(s)
+		r.enqueue(s)
 	}
 }
 
@@ -44,21 +46,6 @@ func (r *Recorder) TryFlush() {
 	select {
 	case <-done:
 	case <-time.After(10 * time.Second):
-	}
-}
-
-// keepBelow drops the predictions outside a full log's sample, which are most of a large file's.
-func (s *Served) keepBelow(bound predictionlog.Key) {
-	keys, entries, rows := schemas.NewKeys(s.Table), s.Entries, s.Rows
-	s.Entries, s.Rows = nil, nil
-	for i, row := range rows {
-		key, ok := entries[i].Key, true
-		if !schemas.HasTotals(s.Schema) {
-			key, ok = predictionlog.KeyOf(keys, row)
-		}
-		if !ok || key < bound {
-			s.Entries, s.Rows = append(s.Entries, entries[i]), append(s.Rows, row)
-		}
 	}
 }
 

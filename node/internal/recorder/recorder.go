@@ -84,6 +84,11 @@ func (r *Recorder) Start() (stop func()) {
 
 // Add queues at least one prediction, and takes ownership of s.
 func (r *Recorder) Add(s *Served) {
+	s.SetKeys(predictionlog.EqualLines{}, 0)
+	r.enqueue(s)
+}
+
+func (r *Recorder) enqueue(s *Served) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.bytes > maxBytes {
@@ -166,7 +171,9 @@ func (r *Recorder) count(s *Served, c predictionlog.Counts) {
 	r.counts[s.Model] = r.counts[s.Model].Plus(c)
 	if s.fromFile {
 		f := r.files[s.Model]
-		r.files[s.Model] = file{f.counts.Plus(c), s.Bound, f.active}
+		f.counts = f.counts.Plus(c)
+		f.bound = s.Bound
+		r.files[s.Model] = f
 	}
 }
 

@@ -14,16 +14,18 @@ import (
 
 const keptSetting = "note: the table keeps %s: %v; to change that, run choir data schema FILE\n"
 
+const tooOld = "note: the running node is too old for %s; upgrade it and run choir data schema FILE\n"
+
 // keepLogSetting returns schema with the table's LogPredictions setting (`logs`). A routine import
 // or a new invitation must neither start a prediction log nor delete one.
 func keepLogSetting(
 	ctx context.Context, w io.Writer, table localnode.Data, schema *schemas.Schema, logs, rows bool,
 ) (*schemas.Schema, error) {
-	canLog := func() bool { return schema.Keyed() || schemas.HasTotals(schema) }
+	canLog := func() bool { return schemas.HasRecords(schema) }
 	if schema.LogPredictions == logs || !canLog() && !rows {
 		return schema, nil
 	}
-	if !canLog() { // the file predates the key, which a table with rows keeps
+	if !canLog() { // the file predates the columns that identify a row
 		declared, err := table.DeclaredSchema(ctx)
 		if err != nil {
 			return nil, err
@@ -36,8 +38,20 @@ func keepLogSetting(
 }
 
 // sendSchema sets a table's schema. If the node is too old for it, it removes the optional keys.
-func sendSchema(ctx context.Context, w io.Writer, h localnode.Data, schema *schemas.Schema) error {
+// `logs` says whether the table has a prediction log.
+func sendSchema(
+	ctx context.Context, w io.Writer, h localnode.Data, schema *schemas.Schema, logs bool,
+) error {
 	err := h.SetSchema(ctx, schema)
+	// Version 6 rejects a log without a key, and gives no reason code.
+	if err != nil && !logs && schemas.LogsWithoutKey(schema) && !errors.Is(err, schemas.ErrUnknownField) {
+		plain := *schema
+		plain.LogPredictions = false
+		if err = h.SetSchema(ctx, &plain); err == nil {
+			schema.LogPredictions = false
+			fmt.Fprintf(w, tooOld, "logPredictions without a key")
+		}
+	}
 	if !errors.Is(err, schemas.ErrUnknownField) {
 		return err
 	}
@@ -45,8 +59,7 @@ func sendSchema(ctx context.Context, w io.Writer, h localnode.Data, schema *sche
 	if keys == nil {
 		return err
 	}
-	fmt.Fprintf(w, "note: the running node is too old for %s; upgrade it and run choir data schema "+
-		"FILE\n", strings.Join(keys, " and "))
+	fmt.Fprintf(w, tooOld, strings.Join(keys, " and "))
 	return h.SetSchema(ctx, schema)
 }
 

@@ -116,7 +116,7 @@ func (f TableFlag) setSchema(
 		}
 	}
 	schema = zoneFor(t.Err, all, name, schema)
-	if err := sendSchema(ctx, t.Err, h, schema); errors.Is(err, store.ErrWhichTable) {
+	if err := sendSchema(ctx, t.Err, h, schema, logged); errors.Is(err, store.ErrWhichTable) {
 		return nil, usererr.WithHint(err, fmt.Sprintf(
 			"to add rows to the existing table, select it with --table; to create a new table, use "+
 				"--table %s", schema.Name))

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
@@ -251,14 +250,13 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 			found.Encoded = append(found.Encoded, e.Column)
 		}
 	}
-	keys, owned := schemas.NewKeys(pass.Schema()), map[predictionlog.Key]bool{}
+	logged := pass.SearchPredictions()
 	err := pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
 		if !o.wants(visitors, row, &found.Ownerless) {
 			return
 		}
-		if pass.Schema().LogPredictions && keys != nil && !o.Nobody {
-			key, ok := predictionlog.KeyOf(keys, row)
-			owned[key] = ok
+		if !o.Nobody {
+			logged.Add(row, m.Aliases)
 		}
 		found.Count++
 		first := time.Unix(min(m.FirstSeen, m.Arrived), 0).UTC()
@@ -272,7 +270,7 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 				Waiting: m.Waiting, Values: describer.Values(row)})
 		}
 	})
-	return cmp.Or(err, o.searchLog(pass, owned, values))
+	return cmp.Or(err, o.searchLog(pass, logged.Found(), values))
 }
 
 // wants reports whether a row matches the search. In a search for a specific owner, it also

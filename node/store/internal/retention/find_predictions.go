@@ -19,7 +19,7 @@ import (
 // The columns that a logged prediction has besides its inputs.
 const keyColumn, servedColumn, sharedColumn = "(key)", "(served)", "(federated)"
 
-// searchLog finds the owner's logged predictions, and those for the keys of the owner's rows.
+// searchLog finds the owner's logged predictions, and those with the given keys.
 func (o *Owned) searchLog(pass *table.RowPass, keys map[predictionlog.Key]bool, values bool) error {
 	log, visitors := pass.Predictions(), forget.VisitorsOf(pass.Schema())
 	times, now := forget.TimesOf(pass.Schema()), pass.Now().Unix()

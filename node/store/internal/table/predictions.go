@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/predictionlog"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 )
@@ -25,67 +26,30 @@ func (tx *Tx) HasPredictions() bool { return len(tx.ValueNames(predictionlog.Chu
 // IsPrediction reports whether a Predicate was called for a logged prediction.
 func IsPrediction(m *engine.Meta) bool { return m.Part == "" }
 
-func identityColumns(s *schemas.Schema) (names []string) {
-	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Owner || c.Kind == schemas.Time {
-			names = append(names, c.Name)
-		}
-	}
-	return names
-}
-
 // AsRow converts a logged prediction for a Predicate. The results are valid until the next call.
 func (pass *RowPass) AsRow(
 	h *predictionlog.Header, e *predictionlog.Entry,
 ) (schemas.Row, *engine.Meta) {
-	s := pass.Schema()
-	pass.row, pass.meta = append(pass.row[:0], pass.Shape().Blank...), engine.Meta{Arrived: e.At}
-	for i, name := range h.Identity {
-		k := schemas.ColumnIndex(s, name)
-		// A repair may have fallen back to an older schema, with fewer columns or listed owners.
-		if k >= 0 && (s.Columns[k].Categories == nil || e.Identity[i] <= s.Columns[k].Max) {
-			pass.row[pass.Shape().Columns[name][0]] = e.Identity[i]
-		}
-	}
+	pass.row = append(pass.row[:0], pass.Shape().Blank...)
+	pass.meta = engine.Meta{Arrived: e.At, Aliases: e.Aliases}
+	h.SetIdentity(pass.Schema(), pass.row, e)
 	return pass.row, &pass.meta
 }
 
-// predictionRemoval removes the predictions that a predicate selects, and those of removed rows.
-type predictionRemoval struct {
-	pass *RowPass
-	keys *schemas.Keys // nil if the log is empty
-	// ofRemovedRow has all keys of the log, which may be far fewer than those of the removed rows.
-	ofRemovedRow map[predictionlog.Key]bool
+// SearchPredictions starts a search for the logged predictions of some of the table's rows.
+func (tx *Tx) SearchPredictions() *predictionlog.Search {
+	return predictionlog.NewSearch(tx.Predictions(), NewMatcher(tx.Schema(), tx.Value))
 }
 
-func (pass *RowPass) newPredictionRemoval() *predictionRemoval {
-	r := &predictionRemoval{pass: pass, ofRemovedRow: map[predictionlog.Key]bool{}}
-	// filterPredictions removes the chunks that cannot be read.
-	_ = pass.Predictions().Each(predictionlog.ChunkPrefix,
-		func(_ *predictionlog.Header, e *predictionlog.Entry) { r.ofRemovedRow[e.Key] = false })
-	if len(r.ofRemovedRow) > 0 {
-		r.keys = schemas.NewKeys(pass.Schema())
-	}
-	return r
-}
-
-func (r *predictionRemoval) noteRemoved(row schemas.Row) {
-	if r.keys == nil {
-		return
-	}
-	key, ok := predictionlog.KeyOf(r.keys, row)
-	if _, logged := r.ofRemovedRow[key]; ok && logged {
-		r.ofRemovedRow[key] = true
-	}
-}
-
-func (r *predictionRemoval) finish(gone Predicate, removedRows bool) error {
-	return r.pass.filterPredictions(predictionlog.ChunkPrefix,
+// removePredictions removes the predictions that a predicate selects, and those of removed rows.
+func (pass *RowPass) removePredictions(gone Predicate, of *predictionlog.Search, removedRows bool) error {
+	found := of.Found()
+	return pass.filterPredictions(predictionlog.ChunkPrefix,
 		func(h *predictionlog.Header, e *predictionlog.Entry) bool {
 			if removedRows {
 				e.History = nil
 			}
-			return !r.ofRemovedRow[e.Key] && !gone(r.pass.AsRow(h, e))
+			return !found[e.Key] && !gone(pass.AsRow(h, e))
 		})
 }
 
@@ -157,7 +121,7 @@ func (tx *Tx) filterPredictions(
 			if len(kept) == 0 {
 				kept = append(kept, h.Encode()...)
 			}
-			kept = e.Append(kept)
+			kept = h.Append(kept, e)
 		})
 		switch {
 		case unreadable == nil && bytes.Equal(old, kept):
@@ -199,10 +163,18 @@ func (tx *Tx) dropReplacedPredictions() {
 // FitPredictions destroys the log if the table's next schema turns it off or cannot match it.
 func (tx *Tx) FitPredictions(next *schemas.Schema) {
 	// The schema of a table without rows can change in any way.
-	fits := next.LogPredictions && len(tx.Base().Imports) > 0 &&
-		slices.Equal(KeyColumns(tx.Schema()), KeyColumns(next))
-	if !fits && tx.HasPredictions() {
+	mayFit := next.LogPredictions && len(tx.Base().Imports) > 0
+	if tx.HasPredictions() && !(mayFit && filesAlike(tx.Schema(), next)) {
 		tx.Destroy()
 		tx.DropPredictions(predictionlog.ChunkPrefix)
 	}
+}
+
+// filesAlike reports whether two schemas of a table file predictions under the same records.
+func filesAlike(a, b *schemas.Schema) bool {
+	if schemas.HasTotals(a) && schemas.HasTotals(b) { // forecasts are not filed by order
+		return slices.Equal(KeyColumns(a), KeyColumns(b))
+	}
+	return records.KindOf(a) == records.KindOf(b) &&
+		slices.Equal(predictionlog.RecordColumns(a), predictionlog.RecordColumns(b))
 }

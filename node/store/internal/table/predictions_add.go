@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -13,14 +12,13 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
-	"choir.example/node/store/internal/keyindex"
 )
 
 // chunkBytes is the size at which a chunk of the prediction log is full. Each write repeats the
 // last chunk, so it is small.
 const chunkBytes = 48 << 10
 
-// LogPredictions adds the first prediction for each key whose outcome the table did not have at the
+// LogPredictions adds the first prediction for each row whose outcome the table did not have at the
 // time of the request. asOf holds a snapshot from that time for each batch, because feedback may be
 // faster than the log. All batches must be from one model.
 func (t *Table) LogPredictions(
@@ -35,7 +33,9 @@ func (t *Table) LogPredictions(
 		return predictionlog.Counts{}, nil
 	}
 	w := &logWriter{tx: tx, logged: tx.loggedKeys(batches[0].Model), gate: tx.NewGate(records.Loose),
-		erased: ErasedBy(tx.Schema(), *tx.tombstones)}
+		erased: ErasedBy(tx.Schema(), *tx.tombstones), owners: forget.OwnersOf(tx.Schema()),
+		matcher: NewMatcher(tx.Schema(), tx.Value)}
+	w.matcher.Partial = true
 	for i := 0; err == nil && i < len(batches); i++ {
 		err = w.add(batches[i], asOf[i])
 	}
@@ -57,6 +57,8 @@ type logWriter struct {
 	logged   *loggedKeys
 	gate     *forget.Gate
 	erased   Predicate
+	owners   forget.Owners
+	matcher  *predictionlog.Matcher
 	counts   predictionlog.Counts
 	identity []float64 // a buffer
 
@@ -69,10 +71,10 @@ type logWriter struct {
 // request is a prediction that may be logged.
 type request struct {
 	*predictionlog.Entry
-	row           schemas.Row // in the table's schema
-	key           keyindex.Key
-	order         int  // position in the batch
-	stored, final bool // whether the table has a row with this key, and its outcome
+	row   schemas.Row // in the table's schema
+	index int         // in the batch
+	// stored is true if the table has the request's key or order, and final if it has its outcome.
+	stored, final bool
 }
 
 func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
@@ -84,12 +86,12 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 	if len(w.logged.all) >= predictionlog.Capacity {
 		b.Bound = w.logged.largest
 	}
+	b.Header.Identity = predictionlog.IdentityColumns(own)
 	all, err := w.requestsOf(b, asOf)
 	if err != nil {
 		return err
 	}
-	b.Header.Identity = identityColumns(own)
-	owners, header := forget.OwnersOf(own), b.Header.Encode()
+	header := b.Header.Encode()
 	id := w.tx.table.loggedSchema.Get(b.Schema,
 		func() string { return predictionlog.SchemaID(b.Schema) })
 	for _, r := range all {
@@ -99,18 +101,16 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 			continue
 		case !w.logged.wants(r.Key):
 			continue
-		case len(owners) > 0 && owners.Lacks(r.row) && !r.stored && !schemas.HasTotals(b.Schema):
+		case len(w.owners) > 0 && w.owners.Lacks(r.row) && !r.stored && !schemas.HasTotals(b.Schema):
 			w.counts.NoOwner++
 			continue
-		case w.erased(r.row, &engine.Meta{Arrived: r.At}) || !w.gate.Admit(r.row, "", forget.Zoneless):
+		case w.erased(r.row, &engine.Meta{Arrived: r.At, Aliases: r.Aliases}),
+			!w.gate.Admit(r.row, r.Aliases, forget.Zoneless):
 			continue
 		case outdated: // rows have been removed since the request
 			r.History = nil
 		}
-		r.Identity = w.identity[:0]
-		for _, name := range b.Header.Identity {
-			r.Identity = append(r.Identity, r.row[w.tx.Shape().Columns[name][0]])
-		}
+		w.setIdentity(&b.Header, r)
 		p := predictionlog.Period{Model: b.Model, Release: b.Release, Schema: id,
 			Day: time.Unix(r.At, 0).UTC().Truncate(24 * time.Hour)}
 		if p != w.period || !hasRoom(w.chunk, header) {
@@ -118,11 +118,20 @@ func (w *logWriter) add(b *predictionlog.Batch, asOf *engine.Snapshot) error {
 				return err
 			}
 		}
-		w.chunk, w.identity = r.Append(w.chunk), r.Identity
+		w.chunk = b.Header.Append(w.chunk, r.Entry)
 		w.logged.add(r.Key)
 		w.counts.Logged++
 	}
 	return nil
+}
+
+// setIdentity sets an entry's identity from its row. It is valid until the next call.
+func (w *logWriter) setIdentity(h *predictionlog.Header, r *request) {
+	w.identity = w.identity[:0]
+	for _, name := range h.Identity {
+		w.identity = append(w.identity, r.row[w.tx.Shape().Columns[name][0]])
+	}
+	r.Identity = w.identity
 }
 
 // requestsOf returns the predictions that may be logged. Forecasts of totals bring their own keys,
@@ -138,23 +147,27 @@ func (w *logWriter) requestsOf(b *predictionlog.Batch, asOf *engine.Snapshot) ([
 		return all, nil
 	}
 	all = w.newRequests(b)
-	return all, matchStoredRows(asOf, all)
+	return all, w.matchStoredLines(ViewOf(asOf), b, all)
 }
 
-// newRequests returns the requests whose keys the log wants, sorted by key.
+// newRequests returns the requests whose keys the log wants.
 func (w *logWriter) newRequests(b *predictionlog.Batch) (all []*request) {
-	own, keys := w.tx.Schema(), schemas.NewKeys(b.Table) // a key may have values that `own` lacks
-	if !slices.Equal(KeyColumns(own), KeyColumns(b.Table)) {
+	own := w.tx.Schema()
+	if !filesAlike(own, b.Table) {
 		return nil
 	}
+	filing := predictionlog.NewFiling(b.Table)
 	for i, row := range b.Rows {
-		key, ok := RowKey(keys, row)
 		e := &b.Entries[i]
-		e.Key = predictionlog.Key(key.High)
-		if !ok {
+		if e.Key == 0 {
 			w.counts.NoKey++
-		} else if w.logged.wants(e.Key) {
-			all = append(all, &request{Entry: e, row: row, key: key, order: i})
+			continue
+		}
+		if e.Key == e.Record && !w.matcher.ByKey() { // another source may have the same key
+			e.Key = filing.LineKey(e.Record, row, 0)
+		}
+		if w.logged.wants(e.Key) {
+			all = append(all, &request{Entry: e, row: row, index: i})
 		}
 	}
 	if b.Table != own && len(all) > 0 {
@@ -163,58 +176,9 @@ func (w *logWriter) newRequests(b *predictionlog.Batch) (all []*request) {
 			r.row = terms.Convert(r.row)
 		}
 	}
-	slices.SortFunc(all, func(a, b *request) int {
-		return cmp.Or(cmp.Compare(a.key.High, b.key.High), a.order-b.order)
-	})
+	// Readers that sample the first entries of a period then get a random sample.
+	slices.SortStableFunc(all, func(a, b *request) int { return cmp.Compare(a.Key, b.Key) })
 	return all
-}
-
-// snapshotValues lets a key index be read from a snapshot.
-type snapshotValues struct {
-	keyindex.Values // nil, because lookups write nothing
-	sn              *engine.Snapshot
-}
-
-func (v snapshotValues) Get(room []byte, name string) ([]byte, error) {
-	return v.sn.ValueInto(room, name)
-}
-
-// matchStoredRows looks up the requests' keys. A request takes a missing owner or time from its
-// stored row, so that erasure and expiry reach it even if that row's import is deleted.
-func matchStoredRows(sn *engine.Snapshot, all []*request) error {
-	index, err := keyindex.Open(snapshotValues{sn: sn}, keyIndexName)
-	if err != nil {
-		return err
-	}
-	st, byKey, blocks := sn.State(), map[keyindex.Key][]*request{}, map[*engine.Block]bool{}
-	for _, r := range all {
-		e, found, err := index.Find(r.key)
-		if err != nil {
-			return err
-		}
-		if b := st.Block(e.Place); found && b != nil {
-			byKey[r.key], blocks[b] = append(byKey[r.key], r), true
-		}
-	}
-	keys, identity := schemas.NewKeys(st.Schema), identityColumns(st.Schema)
-	var rows engine.Rows
-	for b := range blocks {
-		if err := sn.ReadBlock(b, &rows); err != nil {
-			return err
-		}
-		for i, m := range rows.Meta {
-			key, _ := RowKey(keys, rows.Row(i))
-			for _, r := range byKey[key] {
-				r.stored, r.final = true, !m.Waiting
-				for _, name := range identity {
-					if at := st.Shape.Columns[name][0]; math.IsNaN(r.row[at]) {
-						r.row[at] = rows.Row(i)[at]
-					}
-				}
-			}
-		}
-	}
-	return nil
 }
 
 func hasRoom(chunk, header []byte) bool {

@@ -166,14 +166,14 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 		return 0, err
 	}
 	var touched []string
-	logged := pass.newPredictionRemoval()
+	logged := pass.SearchPredictions()
 	err = pass.EachBlock(pass.Blocks(), func(b *engine.Block, rows *engine.Rows) error {
 		before := rows.Len()
 		rows.DeleteFunc(func(i int) bool {
 			if !gone(rows.Row(i), &rows.Meta[i]) {
 				return false
 			}
-			logged.noteRemoved(rows.Row(i))
+			logged.Add(rows.Row(i), rows.Meta[i].Aliases)
 			return true
 		})
 		removed += before - rows.Len()
@@ -195,7 +195,7 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 			pass.DropImport(id)
 		}
 	}
-	return removed, logged.finish(gone, removed > 0)
+	return removed, pass.removePredictions(gone, logged, removed > 0)
 }
 
 // DestroyRows removes the rows that the predicate selects, along with the vocabulary entries that

@@ -155,7 +155,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		fmt.Fprintln(t.Out, "noCustomers: true; erasures skip this table")
 	}
 	if schemas.LogsPredictions(schema) {
-		fmt.Fprintln(t.Out, "logPredictions: true; the node keeps each key's first prediction")
+		fmt.Fprintln(t.Out, "logPredictions: true; the node keeps each row's first prediction")
 	}
 	if schemas.MergesLines(schema) {
 		fmt.Fprintln(t.Out, "replaceGroups: true; "+schemas.ReplaceGroupsEffect(schema))

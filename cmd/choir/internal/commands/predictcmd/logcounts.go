@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/predictionlog"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
@@ -31,8 +32,8 @@ func (s *scorer) finishLog(ctx context.Context) (sum predictionlog.Counts) {
 
 // printLogCounts says how many of a file's predictions entered the prediction log.
 func printLogCounts(w io.Writer, sum predictionlog.Counts, identifiers []schemas.Column) {
-	keys := schemas.NewKeys(&schemas.Schema{Columns: identifiers})
-	if keys == nil || sum == (predictionlog.Counts{}) {
+	table := &schemas.Schema{Columns: identifiers}
+	if sum == (predictionlog.Counts{}) {
 		return
 	}
 	line := "logged " + format.Count(sum.Logged, "prediction")
@@ -44,11 +45,14 @@ func printLogCounts(w io.Writer, sum predictionlog.Counts, identifiers []schemas
 		line += fmt.Sprintf("; %d not logged because the node could not write them", sum.Lost)
 	}
 	if sum.NoKey > 0 {
-		line += fmt.Sprintf("; %d not logged for lack of a usable key (%s)", sum.NoKey,
-			strings.Join(keys.Columns(), ", "))
+		line += fmt.Sprintf("; %d not logged for lack of a usable %s (%s)", sum.NoKey,
+			predictionlog.RecordName(table), strings.Join(predictionlog.RecordColumns(table), ", "))
 	}
 	if sum.NoOwner > 0 {
-		line += fmt.Sprintf("; %d not logged for lack of an owner or a stored key", sum.NoOwner)
+		line += fmt.Sprintf("; %d not logged for lack of an owner", sum.NoOwner)
+		if records.KindOf(table).HasID() {
+			line += " or a stored " + predictionlog.RecordName(table)
+		}
 	}
 	fmt.Fprintln(w, line)
 }

@@ -33,7 +33,7 @@ type Command struct {
 	Name       string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
 	Reasons    bool     `help:"Also list the inputs that contributed most to the prediction."`
 	Shared     bool     `help:"Use the federated model, even if the node has a personal model."`
-	NoLog      bool     `help:"Keep the predictions out of the node's prediction log. Use it for what-if rows, because only the first prediction for a key is logged."`
+	NoLog      bool     `help:"Keep the predictions out of the node's prediction log. Use it for what-if rows, because only the first prediction for a row counts."`
 	Next       *int     `help:"Forecast the next N steps of every item, from the node's newest sales." placeholder:"N"`
 	Items      int      `short:"k" default:"10" help:"Number of items to recommend." group:"Recommendations:"`
 	Exclude    []string `help:"Items that must not be recommended, in addition to those of choir data unavailable." placeholder:"ITEM" group:"Recommendations:"`

@@ -8,6 +8,8 @@ import (
 
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/predictionlog"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/mechanism"
@@ -81,7 +83,11 @@ func (j invitedJob) describeLog(table *schemas.Schema) []string {
 	if schemas.HasTotals(table) {
 		lines = append(lines, "forecasts are logged by series, step and lead time")
 	} else if slices.ContainsFunc(table.Columns, func(c schemas.Column) bool { return c.Owner }) {
-		lines = append(lines, "only requests that name an owner or a stored key are logged")
+		named := "an owner"
+		if records.KindOf(table).HasID() {
+			named += " or a stored " + predictionlog.RecordName(table)
+		}
+		lines = append(lines, "only requests that name "+named+" are logged")
 	}
 	if j.ownPolicy() == (node.Policy{}) {
 		lines = append(lines, "the coordinators may learn the names of inputs that change after a "+
