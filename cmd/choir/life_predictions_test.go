@@ -89,9 +89,10 @@ func TestPartialErasuresAreFixed(t *testing.T) {
 		l.must(err)
 		list, messages, _ := l.command("privacy erasures")
 		for _, text := range []string{told, string(report), list + messages} {
-			l.expect(text, "n1 (partial: some rows have no customer id), "+
+			l.expect(text, "n1 (partial: some rows were stored without their customer id), "+
 				"n2 (partial: the external trainer may read its own data)")
-			l.expect(text, "choir data erase --ownerless --yes")
+			l.expect(text, "import the export again with its owner column")
+			l.expect(text, "without a customer are not searched")
 			l.expect(text, "tables_only: true")
 		}
 
@@ -101,7 +102,6 @@ func TestPartialErasuresAreFixed(t *testing.T) {
 			"1 matched to stored rows without a customer, group or entity, "+
 				"1 row of erased customers blocked, "+
 				"1 stored row of these customers erased")
-		l.expect(l.choir("data erase --config ./n1.yaml --ownerless --yes"), "erased 0 rows without")
 		l.write("n2.yaml", "%s\ntrainer: {command: [train], tables_only: true}\n", config)
 		l.switchOn(late)
 		l.switchOn(trainer)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
+	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -233,32 +233,74 @@ func TestFeedbackWithALocalTimeBringsNoErasedCustomerBack(t *testing.T) {
 	}
 }
 
-// One remembered request has a row of customer 7 and a row without an owner. That request is erased
-// along with customer 7, but the reported gaps must not reveal this.
-func TestPredictionsWithoutAnOwnerAreAGap(t *testing.T) {
-	s := shopWithTables(t, 2, "7,1,b\n8,3,a\n")
-	gaps := func(want string) {
-		t.Helper()
-		if got := fmt.Sprint(eraseCustomer(t, s, "7", func() {}).Gaps()); got != want {
-			t.Errorf("gaps %s, want %s", got, want)
-		}
+// ordersServer serves the toy model from a table that also has a key and an owner column.
+func ordersServer(t *testing.T, rows string) *Server {
+	s := answeringServer(t)
+	schema := withKey(nodetest.Schema(t))
+	schema.Columns = append(schema.Columns, schemas.Column{Name: "who", Owner: true})
+	schema.Complete()
+	withTables(t, s, t.TempDir(), schema)
+	table, err := s.deps.table(schema)
+	if err == nil {
+		_, err = table.Import(t.Context(), strings.NewReader("id,who,income,y\n"+rows), store.Source{})
 	}
-	recommend(t, s, "8")
-	gaps("[]")
-	anonymous := func() {
-		s.recent.add(&prediction{id: [16]byte{1}, model: s.models()["toy"].model, count: 2,
-			at: s.deps.Now(), rows: []schemas.Row{{7, 1, 0, 0, 0}, {math.NaN(), 1, 0, 0, 0}}})
-	}
-	anonymous()
-	gaps("[predictions]")
-	gaps("[predictions]")
-	anonymous()
-	o, err := s.deps.Tables.FindOwnerless(t.Context())
-	if err := errors.Join(err, s.Forget(o, func() error { return nil })); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
-	gaps("[]")
-	anonymous()
-	s.deps.Now = func() time.Time { return time.Now().Add(25 * time.Hour) }
-	gaps("[]")
+	return s
+}
+
+// orderInputs returns the inputs of a request for one order, whose customer may be empty.
+func orderInputs(id, who string) string {
+	return fmt.Sprintf(`"inputs":[{"name":"income","datatype":"FP64","shape":[1],"data":[5]},
+		{"name":"id","datatype":"BYTES","shape":[1],"data":[%q]},
+		{"name":"who","datatype":"BYTES","shape":[1],"data":[%q]}]`, id, who)
+}
+
+func TestNoRequestBringsAnErasedOrderBack(t *testing.T) {
+	s := ordersServer(t, "P0,ann,5,false\n")
+	predict := func(id string) string { return predictionOf(t, s, "{"+orderInputs(id, "")+"}") }
+	hers := predict("P0")
+	guests := predict("P1")
+	o := eraseCustomer(t, s, "ann", func() {})
+	if len(o.Predictions) != 1 || o.Predictions[0].Count != 1 || len(o.Gaps()) > 0 {
+		t.Errorf("predictions %+v, gaps %v", o.Predictions, o.Gaps())
+	}
+	_, err := s.addFeedback(Feedback{PredictionID: hers, Outcome: true})
+	if !errors.Is(err, ErrUnknownPrediction) {
+		t.Errorf("feedback on her order: %v", err)
+	}
+	for body, blocked := range map[string]int{
+		`"prediction_id":"` + predict("P0") + `"`:                               1,
+		orderInputs("P0", "") + `,"model":"toy","prediction_id":"` + hers + `"`: 1,
+		`"prediction_id":"` + guests + `"`:                                      0,
+	} {
+		taken, err := s.TakeFeedback(strings.NewReader("{" + body + `,"outcome":true}`))
+		if err != nil || taken.Blocked != blocked || taken.Examples != 1-blocked {
+			t.Errorf("%s: %+v, %v", body, taken, err)
+		}
+	}
+}
+
+func TestRequestsAndFeedbackMatchAnAddressInAnyCase(t *testing.T) {
+	s := ordersServer(t, "P0,bob@example.org,5,false\n")
+	predict := func(id, who string) string { return predictionOf(t, s, "{"+orderInputs(id, who)+"}") }
+	feedback := func(id string) *FeedbackTaken {
+		t.Helper()
+		taken, err := s.addFeedback(Feedback{PredictionID: id, Outcome: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return taken
+	}
+	feedback(predict("P1", "aNn@example.org"))
+	predict("P2", "anN@example.org")
+	predict("P3", "bOb@example.org")
+	o := eraseCustomer(t, s, "ann@example.org", func() {})
+	if o.Count() != 1 || len(o.Predictions) != 1 || o.Predictions[0].Count != 2 {
+		t.Errorf("%d rows, and the predictions %+v", o.Count(), o.Predictions)
+	}
+	if taken := feedback(predict("P4", "aNN@example.org")); taken.Blocked != 1 {
+		t.Errorf("feedback after the erasure: %+v", taken)
+	}
 }

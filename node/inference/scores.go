@@ -194,6 +194,7 @@ func (s *Server) identify(m *release, rows []schemas.Row, ids scoring.Identifier
 	}
 	p := prediction{model: m.outline, rows: slices.Clone(rows), count: len(rows), at: s.deps.Now()}
 	p.extended, p.extendedRows = ids.Rows(own, len(rows))
+	p.rawInputs = packRawInputs(fileAliases(own, ids, len(rows)))
 	// rowsForStore would complete a key from the model's input, which may be clamped or filled in.
 	for _, name := range predictionlog.RecordColumns(own) {
 		at, _ := own.Place(name)

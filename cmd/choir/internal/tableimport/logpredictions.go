@@ -7,7 +7,6 @@ import (
 	"io"
 	"strings"
 
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/tablespec"
 )
@@ -19,7 +18,7 @@ const tooOld = "note: the running node is too old for %s; upgrade it and run cho
 // keepLogSetting returns schema with the table's LogPredictions setting (`logs`). A routine import
 // or a new invitation must neither start a prediction log nor delete one.
 func keepLogSetting(
-	ctx context.Context, w io.Writer, table localnode.Data, schema *schemas.Schema, logs, rows bool,
+	ctx context.Context, w io.Writer, table target, schema *schemas.Schema, logs, rows bool,
 ) (*schemas.Schema, error) {
 	canLog := func() bool { return schemas.HasRecords(schema) }
 	if schema.LogPredictions == logs || !canLog() && !rows {
@@ -40,7 +39,7 @@ func keepLogSetting(
 // sendSchema sets a table's schema. If the node is too old for it, it removes the optional keys.
 // `logs` says whether the table has a prediction log.
 func sendSchema(
-	ctx context.Context, w io.Writer, h localnode.Data, schema *schemas.Schema, logs bool,
+	ctx context.Context, w io.Writer, h schemaSetter, schema *schemas.Schema, logs bool,
 ) error {
 	err := h.SetSchema(ctx, schema)
 	// Version 6 rejects a log without a key, and gives no reason code.
@@ -73,4 +72,8 @@ func reportLogSetting(w io.Writer, table string, was, now bool) {
 		fmt.Fprintf(w, "note: the schema lacks logPredictions: true, so the prediction log of table %s "+
 			"was deleted\n", table)
 	}
+}
+
+type schemaSetter interface {
+	SetSchema(ctx context.Context, s *schemas.Schema) error
 }

@@ -72,7 +72,7 @@ Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-8
 }
 
 const erasureLimits = "erasure does not change any federated model; for that, use choir model " +
-	"recall and retrain\n" + oversight.CopiesNote
+	"recall and retrain\n" + oversight.LimitsNote
 
 // Run orders an erasure.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
