@@ -58,7 +58,7 @@ func (m *Matcher) Request(release *schemas.Schema, h *Header, e *Entry) Request 
 // Role says what a prediction is to a stored line.
 type Role uint8
 
-// The roles.
+// The roles, from the weakest link to the strongest.
 const (
 	Unpaired Role = iota // no stored line is known to belong to the prediction's record
 	Surplus              // the line's record has no line of its own for the prediction

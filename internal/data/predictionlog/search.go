@@ -1,6 +1,7 @@
 package predictionlog
 
 import (
+	"math"
 	"slices"
 
 	"choir.example/internal/data/records"
@@ -50,14 +51,32 @@ type Search struct {
 	rows   map[Key][]records.Line // not matched yet
 	values int                    // in rows
 	found  map[Key]bool
+	least  Role // of a prediction that is found
+
+	hit         map[Key]bool // the records of `logged` that had a row
+	first, last float64      // the period of those rows; infinite if one has no time
 }
 
 // NewSearch starts a search of a log. It skips the chunks that cannot be read.
 func NewSearch(l Log, m *Matcher) *Search {
-	s := &Search{log: l, matcher: m, logged: map[Key]bool{}, rows: map[Key][]records.Line{},
-		found: map[Key]bool{}}
+	s := newSearch(l, m, map[Key]bool{}, Surplus)
 	_ = l.Each(ChunkPrefix, func(_ *Header, e *Entry) { s.logged[e.Record] = true })
 	return s
+}
+
+func newSearch(l Log, m *Matcher, logged map[Key]bool, least Role) *Search {
+	return &Search{log: l, matcher: m, logged: logged, rows: map[Key][]records.Line{},
+		found: map[Key]bool{}, least: least, hit: map[Key]bool{}, first: math.Inf(1), last: math.Inf(-1)}
+}
+
+// InSameRecords starts a search of the other lines of the records that s has met. It finds only the
+// predictions that stand for one of those lines. The lines lie within a day of the period from
+// `first` to `last`, which are results of records.Layout.Time. The search is nil if there are none.
+func (s *Search) InSameRecords() (others *Search, first, last float64) {
+	if len(s.hit) == 0 {
+		return nil, 0, 0
+	}
+	return newSearch(s.log, s.matcher, s.hit, Repeat), s.first, s.last
 }
 
 // Add adds a row of the table to the search.
@@ -70,10 +89,22 @@ func (s *Search) Add(row schemas.Row, aliases records.Aliases) {
 	case s.matcher.ByKey():
 		s.found[record] = true
 	default:
+		s.noteHit(record, row)
 		s.rows[record] = append(s.rows[record], records.Line{Row: slices.Clone(row), Aliases: aliases})
 		if s.values += len(row); s.values > MaxMatchedValues {
 			s.match()
 		}
+	}
+}
+
+func (s *Search) noteHit(record Key, row schemas.Row) {
+	s.hit[record] = true
+	if at, dated := s.matcher.layout.Time(row); dated && s.matcher.Kind != records.Key {
+		s.first = min(s.first, at)
+		s.last = max(s.last, at)
+	} else {
+		s.first = math.Inf(-1)
+		s.last = math.Inf(1)
 	}
 }
 
@@ -94,7 +125,7 @@ func (s *Search) match() {
 	for _, model := range slices.Compact(models) {
 		for record, requests := range s.matcher.Requests(s.log, ModelPrefix(model), wanted) {
 			for n, partner := range s.matcher.Match(requests, s.rows[record]) {
-				if partner.Role != Unpaired {
+				if partner.Role >= s.least {
 					s.found[requests[n].Key] = true
 				}
 			}

@@ -42,8 +42,15 @@ func (tx *Tx) SearchPredictions() *predictionlog.Search {
 }
 
 // removePredictions removes the predictions that a predicate selects, and those of removed rows.
-func (pass *RowPass) removePredictions(gone Predicate, of *predictionlog.Search, removedRows bool) error {
+func (pass *RowPass) removePredictions(
+	gone Predicate, of *predictionlog.Search, removedRows bool,
+) error {
 	found := of.Found()
+	if !pass.WholeOwners {
+		if err := pass.spareRemainingLines(of, found); err != nil {
+			return err
+		}
+	}
 	return pass.filterPredictions(predictionlog.ChunkPrefix,
 		func(h *predictionlog.Header, e *predictionlog.Entry) bool {
 			if removedRows {
@@ -51,6 +58,30 @@ func (pass *RowPass) removePredictions(gone Predicate, of *predictionlog.Search,
 			}
 			return !found[e.Key] && !gone(pass.AsRow(h, e))
 		})
+}
+
+// spareRemainingLines deletes from `found` the predictions that still have a line in their record.
+// An import exchanges a line whose inputs have changed, and the log must show that change.
+func (pass *RowPass) spareRemainingLines(of *predictionlog.Search, found map[predictionlog.Key]bool) error {
+	remaining, first, last := of.InSameRecords()
+	if remaining == nil {
+		return nil
+	}
+	blocks := slices.DeleteFunc(pass.Blocks(), func(b *engine.Block) bool {
+		return !b.Times().MayOverlap(first-longestDay, last+longestDay)
+	})
+	err := pass.EachBlock(blocks, func(_ *engine.Block, rows *engine.Rows) error {
+		for i := range rows.Len() {
+			if m := &rows.Meta[i]; m.Hidden&(HiddenErased|HiddenObsolete) == 0 {
+				remaining.Add(rows.Row(i), m.Aliases)
+			}
+		}
+		return nil
+	})
+	for key := range remaining.Found() {
+		delete(found, key)
+	}
+	return err
 }
 
 // clearLoggedHistory removes the history features from all logged predictions.

@@ -97,6 +97,28 @@ func TestTermsDiscloseThePredictionLog(t *testing.T) {
 	}
 }
 
+func TestAnInvitationTurnsOnALogWithoutAKey(t *testing.T) {
+	table, err := invitedJob{Schema: `{name: t, unit: row, label: paid, logPredictions: true, columns: [
+		{name: id, group: true}, {name: customer, owner: true}, {name: gift, kind: boolean},
+		{name: paid, kind: boolean}]}`}.table()
+	if err != nil {
+		t.Fatal(err)
+	}
+	inv := invitationFor(mechanism.Privacy{})
+	if err := inv.setTable(*table, false); err != nil {
+		t.Fatal(err)
+	}
+	if inv.LogPredictions || strings.Contains(inv.Schema, "logPredictions") {
+		t.Errorf("version 6 would reject %+v", inv)
+	}
+	if s, err := inv.statement(); err != nil || !strings.Contains(s.String(), "stored order number") {
+		t.Errorf("%s (%v)", s, err)
+	}
+	if err := inv.prepareSchema(); err != nil || !strings.Contains(inv.Schema, "logPredictions: true") {
+		t.Errorf("the node applies %s (%v)", inv.Schema, err)
+	}
+}
+
 func TestInvitationsSendOptionalKeysSeparately(t *testing.T) {
 	table, err := invitedJob{Schema: `{name: t, unit: row, label: s, replaceGroups: true, columns: [
 		{name: id, group: true}, {name: gift, kind: boolean},
