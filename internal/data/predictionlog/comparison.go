@@ -55,11 +55,11 @@ func (c *comparison) lineOf(h *Header, e *Entry) records.Line {
 	return records.Line{Row: row, Aliases: e.Aliases, Posted: true}
 }
 
-// clearTime removes the time from a row.
-func (c *comparison) clearTime(row schemas.Row) {
+// copyTime gives a row the time of another.
+func (c *comparison) copyTime(into, from schemas.Row) {
 	for i := range c.schema.Columns {
 		if c.schema.Columns[i].Kind == schemas.Time {
-			row[c.places[i]] = math.NaN()
+			into[c.places[i]] = from[c.places[i]]
 		}
 	}
 }

@@ -39,10 +39,11 @@ func (m *Matcher) ByKey() bool { return m.Kind == records.Key && !m.Sources }
 
 // Request is a prediction in the form in which a Matcher compares it.
 type Request struct {
-	Key  Key
-	at   int64
-	in   *comparison
-	line records.Line
+	Key         Key
+	at          int64
+	in          *comparison
+	line        records.Line
+	guessedTime bool // the line has the time of the stored record
 }
 
 // Request copies an entry. `release` is the schema of its inputs, or nil if that is lost.
@@ -143,7 +144,7 @@ func (p *pairing) run() {
 	}
 	p.first = map[int]int{}
 	p.converted = map[*comparison]map[int]*records.Line{}
-	p.indexTimes()
+	p.alignTimes()
 	p.eachRelease(p.pairAsImports)
 	p.pairChanged()
 	if p.Kind == records.Day && !p.Partial {
@@ -152,22 +153,27 @@ func (p *pairing) run() {
 	p.resolveRepeats()
 }
 
-// indexTimes fills p.byTime. If the exports give only dates, it ignores the requests' times of day.
-func (p *pairing) indexTimes() {
+// alignTimes fills p.byTime. It gives a request the record's time if the request has none, or if the
+// exports give only its date.
+func (p *pairing) alignTimes() {
 	p.byTime = map[float64][]int{}
-	dates := map[int64]bool{}
+	byDate := map[int64]int{} // any line that has only a date
 	for _, i := range p.lines {
 		at, dated := p.layout.Time(p.stored[i].Row)
 		if day := p.layout.Day(at); dated && day == p.layout.Day(at-1) {
 			p.byTime[at] = append(p.byTime[at], i)
 		} else if dated {
-			dates[day] = true
+			byDate[day] = i
 		}
 	}
 	for _, n := range p.asked {
 		r := &p.requests[n]
-		if at, dated := r.in.Time(r.line.Row); dated && len(p.byTime) == 0 && dates[r.in.Day(at)] {
-			r.in.clearTime(r.line.Row)
+		at, dated := r.in.Time(r.line.Row)
+		if i, found := byDate[r.in.Day(at)]; dated && found && len(p.byTime) == 0 {
+			r.in.copyTime(r.line.Row, p.lineIn(r.in, i).Row)
+		} else if !dated && !p.Sources {
+			r.in.copyTime(r.line.Row, p.lineIn(r.in, p.lines[0]).Row)
+			_, r.guessedTime = r.in.Time(r.line.Row)
 		}
 	}
 }

@@ -17,8 +17,6 @@ func (p *pairing) mayBe(n, i int) bool {
 	r := &p.requests[n]
 	line := p.lineIn(r.in, i)
 	signs := r.in.Differences(line, &r.line)
-	_, dated := r.in.Time(r.line.Row)
-	_, storedDated := r.in.Time(line.Row)
 	switch {
 	case p.Kind == records.Day:
 		return !signs.Contradict() && !r.in.otherEntity(line.Row, r.line.Row)
@@ -26,7 +24,7 @@ func (p *pairing) mayBe(n, i int) bool {
 		return signs == records.Signs{}
 	case p.Kind == records.Key:
 		return true
-	case storedDated && !dated && len(p.byTime) > 0: // it may be another day's order with this number
+	case r.guessedTime: // it may be another day's order with this number
 		return !signs.Contradict()
 	}
 	return !signs.Several()

@@ -263,7 +263,6 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 			return
 		}
 		logged.Add(row, m.Aliases)
-		}
 		found.Count++
 		first := time.Unix(min(m.FirstSeen, m.Arrived), 0).UTC()
 		if m.Part != engine.Held && (found.Since.IsZero() || first.Before(found.Since)) {
