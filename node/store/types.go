@@ -39,10 +39,6 @@ type (
 	// Source describes a file or batch to import, and how to read it.
 	// See [choir.example/node/store/internal/ingest.Source].
 	Source = ingest.Source
-	// Overlap selects what happens when an imported file repeats rows of an earlier import. It
-	// applies only to files without a key column.
-	// See [choir.example/node/store/internal/ingest.Overlap].
-	Overlap = ingest.Overlap
 	// Exports declares what the files of one source hold.
 	// See [choir.example/internal/data/records.Exports].
 	Exports = records.Exports
@@ -112,12 +108,6 @@ const (
 	Held       = engine.Held
 )
 
-// Ways to handle a file that duplicates rows of an earlier import.
-const (
-	OverlapAllow  = ingest.OverlapAllow // import the file, and report the overlap in Imported.Overlap
-	OverlapRefuse = ingest.OverlapRefuse
-)
-
 // The values of Exports.
 const (
 	ExportsComplete = records.Complete // a file holds everything in its period
@@ -159,8 +149,7 @@ var (
 	// ErrNotImported is wrapped by every error that an import returns.
 	ErrNotImported = ingest.ErrNotImported
 	ErrRepeatedKey = ingest.ErrRepeatedKey // two rows of a file or batch have the same key
-	// ErrOverlap means that a file repeats rows of an earlier import, and was rejected because
-	// OverlapRefuse was set.
+	// ErrOverlap means that a file overlaps stored rows in a way that only a key could settle.
 	ErrOverlap = ingest.ErrOverlap
 	// An import refuses a file with one of these errors until Source says how to treat it.
 	ErrUndeclared  = ingest.ErrUndeclared  // set Source.Exports

@@ -65,13 +65,19 @@ func (p Rules) Protects() bool {
 	return p.Protect == fedavg.ProtectExample || p.Epsilon > 0 || p.User != ""
 }
 
-// ProtectsRows reports whether the policy protects single rows, and not users.
+// ProtectsRows reports whether the policy's privacy unit is the single row, and not the user.
 func (p Rules) ProtectsRows() bool { return p.Protects() && p.User == "" }
+
+// The values of Policy.Keyless.
+const (
+	keylessAllow  = "allow"
+	keylessRefuse = "refuse"
+)
 
 // NeedsKeys reports whether rows that arrive over HTTP or as feedback must have a key column, by
 // which duplicates can be recognised. With user-level privacy this is unnecessary, because
 // duplicate rows spend no additional privacy budget.
-func (p Rules) NeedsKeys() bool { return p.ProtectsRows() && p.Keyless != "allow" }
+func (p Rules) NeedsKeys() bool { return p.ProtectsRows() && p.Keyless != keylessAllow }
 
 // DeltaOrDefault returns the policy's delta, or 1e-5 if it is not set.
 func (p Rules) DeltaOrDefault() float64 { return cmp.Or(p.Delta, 1e-5) }
@@ -83,7 +89,7 @@ func (p Rules) TrustsPeers() bool { return p.Noise == mechanism.SharedNoise }
 // Check validates the policy and returns an error for the first invalid field.
 func (p Rules) Check() error {
 	switch {
-	case p.Keyless != "" && p.Keyless != "allow" && p.Keyless != "refuse":
+	case p.Keyless != "" && p.Keyless != keylessAllow && p.Keyless != keylessRefuse:
 		return setting.Errorf("Policy.Keyless", " is %.40q; expected refuse or allow", p.Keyless)
 	case p.Noise != "" && p.Noise != mechanism.OwnNoise && !p.TrustsPeers():
 		return setting.Errorf("Policy.Noise", " is %.40q; expected own or shared", p.Noise)

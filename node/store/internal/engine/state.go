@@ -110,6 +110,14 @@ func (st *State) Import(id string) *ImportRecord {
 	return st.FindImport(func(r *ImportRecord) bool { return r.ID == id })
 }
 
+// NextOrder returns the ImportRecord.Order of the next import.
+func (st *State) NextOrder() uint64 {
+	if len(st.Imports) == 0 {
+		return 1
+	}
+	return st.Imports[len(st.Imports)-1].Order + 1
+}
+
 // Feedback returns the import that holds feedback, or nil if no feedback has been stored.
 func (st *State) Feedback() *ImportRecord {
 	return st.FindImport(func(r *ImportRecord) bool { return r.Feedback })

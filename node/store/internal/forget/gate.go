@@ -116,13 +116,22 @@ func (g *Gate) Admit(row schemas.Row, aliases records.Aliases, timing Timing) bo
 		g.Blocked++
 		return false
 	}
-	if at, dated := g.matcher.times.Of(row, g.now); dated && at < g.cutoff {
+	if g.IsExpired(row) {
 		g.histories.Note(row)
 		g.Expired++
 		return false
 	}
 	g.histories.Blank(row)
 	return true
+}
+
+// HasTombstones reports whether anyone was ever erased on the node.
+func (g *Gate) HasTombstones() bool { return len(g.Current()) > 0 }
+
+// IsExpired reports whether a row is dated before the retention period.
+func (g *Gate) IsExpired(row schemas.Row) bool {
+	at, dated := g.matcher.times.Of(row, g.now)
+	return dated && at < g.cutoff
 }
 
 // BlocksSale reports whether a row equals an erased row without an id that no earlier call has used

@@ -157,7 +157,7 @@ func admitOutcomes(
 		if err := o.check(tx.Schema(), seen); err != nil {
 			return nil, err
 		}
-		if !o.admit(gate) {
+		if !o.admit(gate, tx.Schema()) {
 			o.Rows = nil
 		}
 		// The gate must not see this time, which would make the row look newer than an erasure.
@@ -190,7 +190,7 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 		given := o.Rows
 		known, err := storedFeedback(tx, o.ID, &plan.keys.rows)
 		if err == nil {
-			o.Rows, err = plan.keys.others(o, known, replace, &plan.Taken)
+			o.Rows, err = plan.keys.others(&o, known, replace, &plan.Taken)
 		}
 		if err == nil {
 			err = plan.add(o, known, replace)
@@ -259,7 +259,7 @@ func storedFeedback(tx *table.Tx, id string, rows *engine.Rows) (known []feedbac
 // add plans the writes and removals that turn the stored rows of an outcome (known) into the rows
 // of the new outcome o.
 func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
-	at, meta := labelOf(p.schema), engine.Meta{}
+	at, meta := labelOf(p.schema), engine.Meta{Aliases: o.Aliases}
 	var inputs schemas.Row
 	var labels []schemas.Row // a row with each distinct label
 	report, now := p.keys.report, p.keys.now
@@ -421,15 +421,21 @@ func (o *Outcome) timing() forget.Timing {
 
 // admit reports whether an outcome may be stored, which means that it has not expired and is not
 // blocked by a tombstone. It replaces o.Rows with copies, because Gate.Admit may modify the rows.
-func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
-	o.Rows = slices.Clone(o.Rows)
-	for i := range o.Rows {
-		o.Rows[i] = slices.Clone(o.Rows[i])
-		// Admit gives the same result for all rows of an outcome, because they differ only in their
-		// labels.
-		admitted = gate.Admit(o.Rows[i], o.Aliases, o.timing())
+func (o *Outcome) admit(gate *forget.Gate, s *schemas.Schema) bool {
+	layout := records.NewLayout(s)
+	var admitted []schemas.Row
+	for _, row := range o.Rows {
+		row = slices.Clone(row)
+		if !gate.Admit(row, o.Aliases, o.timing()) {
+			continue
+		}
+		if layout.KindOf(row).HasID() || !layout.LacksCustomer(row) || !gate.BlocksSale(row, s) {
+			admitted = append(admitted, row)
+		}
 	}
-	return admitted
+	complete := len(admitted) == len(o.Rows)
+	o.Rows = admitted
+	return complete
 }
 
 // feedbackAppender returns an appender for the import that holds feedback. It creates that import

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"choir.example/internal/data/growth"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
-	"choir.example/node/store/internal/sorter"
 	"choir.example/node/store/internal/table"
 )
 
@@ -64,29 +64,16 @@ func applySchemaGrowth(tx *table.Tx, g *growth.Growth) (growth.Grown, error) {
 
 // grow extends the table's schema with the new categories, ids and ranges that occur in the file.
 // The transaction must hold the table's edit lock.
-func (f *fileWriter) grow(ctx context.Context) (grown growth.Grown, err error) {
-	tx, renumbered := f.tx, false
-	if tx.Base().Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {
-		return applySchemaGrowth(tx, f.growth)
+func (f *fileWriter) grow(ctx context.Context) (growth.Grown, error) {
+	if f.tx.Base().Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {
+		return applySchemaGrowth(f.tx, f.growth)
 	}
-	grown, err = rebaseGrowth(tx, f.growth, func(adopt func(schemas.Row) error) (err error) {
-		renumbered, err = f.file.convert(ctx, adopt)
-		return err
-	})
-	if err != nil || f.upsert == nil {
-		return grown, err
-	}
-	f.upsert.keys = schemas.NewKeys(tx.Schema())
-	if renumbered {
-		err = f.upsert.rehash(&f.file)
-	}
-	return grown, err
+	return rebaseGrowth(f.tx, f.growth,
+		func(adopt func(schemas.Row) error) error { return f.file.convert(ctx, adopt) })
 }
 
-// convert calls `edit` on every staged row and reports whether any row changed.
-func (f *stagedRows) convert(
-	ctx context.Context, edit func(schemas.Row) error,
-) (changed bool, _ error) {
+// convert calls `edit` on every staged row, and stores the rows that it changes.
+func (f *stagedRows) convert(ctx context.Context, edit func(schemas.Row) error) error {
 	var rows engine.Rows
 	var before []float64
 	for _, place := range f.places {
@@ -95,36 +82,13 @@ func (f *stagedRows) convert(
 		for i := 0; err == nil && i < rows.Len(); i++ {
 			err = edit(rows.Row(i))
 		}
-		if err == nil && !slices.EqualFunc(before, rows.Values(), sameValue) {
-			changed, err = true, f.tx.Rewrite(&rows)
+		if err == nil && !slices.EqualFunc(before, rows.Values(), records.SameValue) {
+			err = f.tx.Rewrite(&rows)
 		}
-		if err != nil {
-			return false, err
-		}
-	}
-	f.batch = engine.Rows{} // Discard the cached block, because its rows may just have been rewritten.
-	return changed, nil
-}
-
-// rehash recomputes the content hashes of the incoming rows after their categories were renumbered.
-// The keys stay valid, because they depend on category names rather than numbers.
-func (u *upsert) rehash(file *stagedRows) error {
-	inOrder := u.tx.NewSorter()
-	defer inOrder.Close()
-	err := u.byKey.Each(func(r *sorter.Record) error {
-		key, n := table.SplitKey(r[0], r[1])
-		return inOrder.Add(sorter.Record{uint64(n), key.High, r[1], r[3], r[4]})
-	})
-	if err != nil {
-		return err
-	}
-	u.byKey.Close()
-	u.byKey = u.tx.NewSorter()
-	return inOrder.Each(func(r *sorter.Record) error {
-		row, err := file.row(int(r[0]))
 		if err != nil {
 			return err
 		}
-		return u.byKey.Add(sorter.Record{r[1], r[2], u.hasher.hash(row)[0], r[3], r[4]})
-	})
+	}
+	f.batch = engine.Rows{} // Discard the cached block, because its rows may just have been rewritten.
+	return nil
 }

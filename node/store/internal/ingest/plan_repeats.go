@@ -59,9 +59,9 @@ func (s *pass) findRepeats(
 	if slices.ContainsFunc(blocks, func(b *engine.Block) bool { return b.Waiting() > 0 }) {
 		attempts = append(attempts, f.inputs)
 	}
-	for i, h := range attempts {
+	for _, h := range attempts {
 		h.omitKeptIDs(schema)
-		if err := s.judge(ctx, f, h, blocks, i == 0); err != nil {
+		if err := s.judge(ctx, f, h, blocks); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -71,11 +71,8 @@ func (s *pass) findRepeats(
 	return f, blocks, nil
 }
 
-// judge adds the imports that the file overlaps in the hashed columns. `strict` is true if those are
-// all columns.
-func (s *pass) judge(
-	ctx context.Context, f *repeatFinder, h *rowHasher, blocks []*engine.Block, strict bool,
-) error {
+// judge adds the imports that the file overlaps in the hashed columns.
+func (s *pass) judge(ctx context.Context, f *repeatFinder, h *rowHasher, blocks []*engine.Block) error {
 	imports := s.tx.Base().Imports
 	sides := map[uint64]int{}
 	for i, r := range imports {
@@ -113,7 +110,7 @@ func (s *pass) judge(
 		if v.Overlaps || v.Distinct && s.layout.Kind().HasID() {
 			f.overlapped[imports[i].Order] = true
 		}
-		if v.Ambiguous && (strict || len(f.overlapped) == 1) && s.earlier == nil {
+		if v.Ambiguous && s.earlier == nil {
 			s.ambiguous = imports[i]
 		}
 	}

@@ -59,7 +59,7 @@ func (t *Table) labelWarnings(sn *engine.Snapshot, onlyStuck bool) (all []LabelW
 	}
 	w := t.countWaiting(sn, t.Now().Add(-min(exportInterval, schemas.LabelDelay(schema))))
 	warn(w.Unreported, w.firstUnreported <= w.newest,
-		"past the label delay whose final outcome was never reported", MaturityHint(schema))
+		"past the label delay whose final outcome was never reported", MaturityHint)
 	// Some rows never get a label, such as the delivery time of a cancelled order.
 	rows, notDue := int(sn.State().Len()), w.Rows-w.Unreported-w.Unlabelled-w.Undated
 	many := 3*w.Unlabelled >= rows || notDue > 0 && 3*w.newlyUnlabelled >= notDue

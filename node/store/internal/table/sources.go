@@ -12,6 +12,10 @@ import (
 // sourcesName is the name of the value that holds a table's Sources.
 const sourcesName = "sources"
 
+// removesName is the name of an empty value. It exists once a file could remove rows merely by lacking
+// them, until the table's imports have been deleted.
+const removesName = "files remove rows"
+
 // MaxSources is the maximum number of named sources in a table. A posted key is looked up in each.
 const MaxSources = 1000
 
@@ -19,9 +23,6 @@ const MaxSources = 1000
 type Sources struct {
 	// Exports holds the owner's declaration for every source that was ever named, or has one.
 	Exports map[records.Source]records.Exports `json:"exports,omitempty"`
-	// Removes is true once a file could remove rows merely by lacking them. One row's presence then
-	// depends on other rows, so private jobs cannot use the table until its imports are deleted.
-	Removes bool `json:"removes,omitempty"`
 }
 
 // ReadSources decodes the table's sources, given a function that reads its values.
@@ -35,25 +36,31 @@ func ReadSources(value func(name string) ([]byte, error)) (Sources, error) {
 }
 
 // NoteSource records that rows come from a source. It replaces the source's declaration unless
-// `exports` is empty. The transaction must hold the lock.
+// `exports` is empty. `removes` is true if the rows' file could remove others by lacking them. The
+// transaction must hold the lock.
 func (tx *Tx) NoteSource(source records.Source, exports records.Exports, removes bool) error {
+	switch marked := tx.Base().ValueID(removesName) != 0; {
+	case removes && !marked:
+		if err := tx.PutValue(removesName, nil); err != nil {
+			return err
+		}
+	case !removes && marked && len(tx.Base().Imports) == 0:
+		tx.RemoveValue(removesName)
+	}
 	s, err := ReadSources(tx.Value)
 	if err != nil {
 		return err
 	}
 	declared, known := s.Exports[source]
 	known = known || source <= records.DefaultSource
-	if known && (exports == "" || exports == declared) && (s.Removes || !removes) {
+	if known && (exports == "" || exports == declared) {
 		return nil
 	}
 	if !known && len(s.Exports) >= MaxSources {
 		return fmt.Errorf("the table has %d sources, which is the maximum; a source is a till or a "+
 			"system, not a file", len(s.Exports))
 	}
-	if exports != "" || !known {
-		s.Exports[source] = exports
-	}
-	s.Removes = s.Removes || removes
+	s.Exports[source] = exports
 	return tx.PutJSON(sourcesName, s)
 }
 
