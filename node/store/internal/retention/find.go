@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/data/predictionlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
@@ -253,7 +252,7 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 			found.Encoded = append(found.Encoded, e.Column)
 		}
 	}
-	keys, owned := schemas.NewKeys(pass.Schema()), map[predictionlog.Key]bool{}
+	logged := pass.SearchPredictions()
 	ids := forget.IdentitiesOf(pass.Schema())
 	predatesOwners, unknown := pass.PredatesOwners()
 	err := pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
@@ -263,10 +262,7 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 		if !ids.Has(row, table.ProvenanceOf(m), o.covered) {
 			return
 		}
-		if pass.Schema().LogPredictions && keys != nil {
-			key, ok := predictionlog.KeyOf(keys, row)
-			owned[key] = ok
-		}
+		logged.Add(row, m.Aliases)
 		found.Count++
 		first := time.Unix(min(m.FirstSeen, m.Arrived), 0).UTC()
 		if m.Part != engine.Held && (found.Since.IsZero() || first.Before(found.Since)) {
@@ -279,7 +275,7 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 				Waiting: m.Waiting, Values: describer.Values(row)})
 		}
 	})
-	return cmp.Or(err, unknown, o.searchLog(pass, owned, values))
+	return cmp.Or(err, unknown, o.searchLog(pass, logged.Found(), values))
 }
 
 func (r *OwnedRows) addOwnerless(importID string) {
