@@ -136,7 +136,8 @@ func (s *shop) want(t *table.Table, numbers string) {
 	for _, row := range slices.Concat(rows, more, held) {
 		got = append(got, row[at])
 	}
-	if slices.Sort(got); fmt.Sprint(got) != "["+numbers+"]" {
+	slices.Sort(got)
+	if fmt.Sprint(got) != "["+numbers+"]" {
 		s.t.Errorf("table %s has the rows %v, want %s", t.Schema().Name, got, numbers)
 	}
 }
