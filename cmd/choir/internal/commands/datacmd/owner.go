@@ -56,14 +56,14 @@ type ownerQuery func(*node.Controller) (*store.Owned, error)
 // runOwnerQuery runs the given query on the node, and returns the node's name and the result. With
 // -o json it also prints the result, which includes the rows only if `values` is true.
 func runOwnerQuery(
-	ctx context.Context, t *cli.Terminal, node localnode.Flag, out cli.OutputFlag, do ownerQuery,
+	ctx context.Context, t *cli.Terminal, flag localnode.Flag, out cli.OutputFlag, do ownerQuery,
 	erases, values bool,
 ) (name string, o *store.Owned, err error) {
 	activity := "searching all tables"
 	if erases {
 		activity = "erasing"
 	}
-	name, err = node.WithNode(ctx, t, activity, func(h *node.Controller) (err error) {
+	name, err = flag.WithNode(ctx, t, activity, func(h *node.Controller) (err error) {
 		o, err = do(h)
 		return err
 	})
