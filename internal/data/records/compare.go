@@ -112,6 +112,24 @@ func (l *Layout) Undoes(before, after schemas.Row) bool {
 	return false
 }
 
+// Corrects reports whether two versions of a row differ in a time, an input or an outcome, and not
+// only in their ids.
+func (l *Layout) Corrects(before, after schemas.Row) bool {
+	_, wasDated := l.Time(before)
+	_, dated := l.Time(after)
+	return dated != wasDated || l.Undoes(before, after) || l.Undoes(after, before)
+}
+
+// OtherOutcome reports whether both rows have an outcome, and not the same one.
+func (l *Layout) OtherOutcome(a, b schemas.Row) bool {
+	for i := range l.columns {
+		if c := &l.columns[i]; c.role == outcome && c.differ(a, b) {
+			return true
+		}
+	}
+	return false
+}
+
 // Update turns an incoming line into the new version of a stored line. The stored ids, time,
 // customer and outcome stay where the incoming line has none. A replaced customer becomes an alias.
 func (l *Layout) Update(incoming *Line, stored Line) {

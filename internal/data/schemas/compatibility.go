@@ -130,13 +130,14 @@ func (c *Column) firstWord() float64 {
 	return 0
 }
 
-// WordOf returns the category or listed id that a valid value stands for. ok is false if the column
-// has no list.
+// WordOf returns the category or listed id that a value stands for. ok is false if the column does
+// not list one.
 func WordOf(c *Column, x float64) (word string, ok bool) {
-	if len(c.Categories) == 0 || c.Kind == Sequence {
+	i := x - c.firstWord()
+	if c.Kind == Sequence || !(i >= 0 && i < float64(len(c.Categories))) {
 		return "", false
 	}
-	return c.Categories[int(x-c.firstWord())], true
+	return c.Categories[int(i)], true
 }
 
 // After returns a copy of s that is reordered so that the columns and categories of the older

@@ -53,6 +53,17 @@ func (o Origin) Imports(own uint64) (all []uint64) {
 	return all
 }
 
+// OnlyImport returns the import that contained the row, if there is only one. `own` is as for Imports.
+func (o Origin) OnlyImport(own uint64) (uint64, bool) {
+	r := canon.NewReader([]byte(o))
+	r.Uint() // the source
+	if !r.More() {
+		return own, true
+	}
+	first := r.Uint()
+	return first, r.Uint() == 1 && !r.More()
+}
+
 // maxImports bounds a run of imports in an origin from a malformed backup.
 const maxImports = 1 << 20
 

@@ -25,6 +25,8 @@ type list struct {
 	places []int
 	// used[i] is true if vocabulary entry i occurs in a row, or must be kept even if it is unused.
 	used []bool
+	// kept[i] is true if entry i must be kept even if it is unused.
+	kept []bool
 }
 
 // WordsBeyond starts a search for the vocabulary entries of schema s that no row uses. Entries that
@@ -54,6 +56,7 @@ func WordsBeyond(s, kept *schemas.Schema) *Words {
 				l.places = append(l.places, at)
 			}
 		}
+		l.kept = slices.Clone(l.used)
 		w.lists = append(w.lists, l)
 	}
 	return w
@@ -70,6 +73,26 @@ func (w *Words) Note(row schemas.Row) {
 			if i := row[at] - l.first; i >= 0 && int(i) < len(l.used) && !l.used[int(i)] {
 				l.used[int(i)] = true
 				w.unused--
+			}
+		}
+	}
+}
+
+// AssumeAllUsed limits the search to the entries that Doubt names afterwards.
+func (w *Words) AssumeAllUsed() {
+	for _, l := range w.lists {
+		l.used = slices.Repeat([]bool{true}, len(l.used))
+	}
+	w.unused = 0
+}
+
+// Doubt marks the vocabulary entries of a row that is being removed as unused.
+func (w *Words) Doubt(row schemas.Row) {
+	for _, l := range w.lists {
+		for _, at := range l.places {
+			if i := row[at] - l.first; i >= 0 && int(i) < len(l.used) && l.used[int(i)] && !l.kept[int(i)] {
+				l.used[int(i)] = false
+				w.unused++
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/node/store/internal/engine"
@@ -89,7 +90,7 @@ func TestRowsAreRecognisedWithoutAColumn(t *testing.T) {
 			before := columnOf(t, s, "coupon")
 			gainColumn(t, s, c)
 			got, err := importOnce(t, s, export(c.Name+",kind,n,y"))
-			kept := slices.EqualFunc(columnOf(t, s, "coupon"), before, sameValue)
+			kept := slices.EqualFunc(columnOf(t, s, "coupon"), before, records.SameValue)
 			if err != nil || got.Recognised+got.Named != 200 || !kept {
 				t.Errorf("%s, gained %v: %s, %v; coupons kept: %v", c.Name, gained, got, err, kept)
 			}

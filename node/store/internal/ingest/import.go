@@ -19,7 +19,6 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/engine"
-	"choir.example/node/store/internal/table"
 )
 
 // Imported is the result of an import.
@@ -29,20 +28,10 @@ type Imported struct {
 	Already bool             `json:"already"` // the same file was imported before, so nothing was done
 	Skipped validate.Skipped `json:"skipped"` // skipped bad rows, and validation warnings
 
-	Replaced  int `json:"replaced"`  // stored rows that had the same key but different values
-	Unchanged int `json:"unchanged"` // rows whose key and values the table already had
-	// Under Schema.ReplaceGroups, Removed is the number of stored rows that their groups no longer
-	// have. PartialGroups is the number of groups that lost no row, although the file has only
-	// some of their stored rows.
-	Removed       int `json:"removed,omitempty"`
-	PartialGroups int `json:"partial_groups,omitempty"`
-	// Recognised is the number of stored rows that received a key from this file. These rows were
-	// stored before the table had a key, and were matched to the file's rows by their values.
-	Recognised int `json:"recognised"`
-	// Named is the number of stored rows whose missing owner, group or entity was filled in from
-	// this file. This happens only in tables without a key column. Stored rows are matched to the
-	// file's rows by their values.
-	Named   int `json:"named,omitempty"`
+	Replaced  int `json:"replaced"`  // stored rows that the file changed
+	Unchanged int `json:"unchanged"` // stored rows that the file repeated
+	// Removed is the number of stored rows that were destroyed because the file lacks them.
+	Removed int `json:"removed,omitempty"`
 	Expired int `json:"expired"` // rows skipped as older than the retention period
 	Blocked int `json:"blocked"` // rows skipped because their row owner was erased
 	// Erased is the number of stored rows that this import destroyed because the file showed that
@@ -53,9 +42,6 @@ type Imported struct {
 	// label delay. TableWaiting is the number of the table's rows whose outcome is still not known.
 	Matured      int `json:"matured,omitempty"`
 	TableWaiting int `json:"table_waiting,omitempty"`
-	// Overlap is a warning that some rows may be duplicates, with advice on what to do. It is
-	// usually empty.
-	Overlap string `json:"overlap,omitempty"`
 	// Grown reports the categories, ids and ranges that the rows added to the schema. Only a schema
 	// that sets Grow is extended in this way.
 	Grown growth.Grown `json:"grown,omitempty"`
@@ -87,17 +73,7 @@ func (i Imported) String() string {
 		text += fmt.Sprintf(", %d replaced, %d unchanged", i.Replaced, i.Unchanged)
 	}
 	if i.Removed > 0 {
-		text += fmt.Sprintf(", %d removed from changed groups", i.Removed)
-	}
-	if i.PartialGroups > 0 {
-		text += fmt.Sprintf(", %s only partly in the file, whose other lines stay",
-			format.Count(i.PartialGroups, "group"))
-	}
-	if i.Recognised > 0 {
-		text += fmt.Sprintf(", %d matched to stored rows without a key", i.Recognised)
-	}
-	if i.Named > 0 {
-		text += fmt.Sprintf(", %d matched to stored rows without a customer, group or entity", i.Named)
+		text += fmt.Sprintf(", %d removed", i.Removed)
 	}
 	if i.Skipped.Rows > 0 {
 		text += fmt.Sprintf(", %s skipped", format.Count(i.Skipped.Rows, "bad row"))
@@ -127,45 +103,22 @@ func (im *Importer) Import(ctx context.Context, r io.Reader, src Source) (Import
 	if err == nil && done.Already && src.CSV.AsIs && src.dry == nil {
 		err = im.confirmWarnings(ctx, done.Import.ID)
 	}
-	if err == nil && done.Already && done.Skipped.Dialect != nil && src.dry == nil {
-		err = im.SetDialect(ctx, *done.Skipped.Dialect)
-	}
 	return done, err
 }
 
 func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Imported, error) {
-	settled := func(old *engine.Import) bool {
-		return old != nil && !im.mayGainOwners(old) && !im.mayGainTexts(old) &&
-			!src.dry.identifies()
-	}
-	old, err := im.importedBefore(ctx, r, &src)
-	if err != nil || settled(old) {
-		return im.alreadyImported(old, src, err)
-	}
 	im.watchZones(&src)
 	src.CSV.Own, src.CSV.Place = true, new(func(int) (string, int))
 	src.CSV.Review = im.fileValidator()
 	in := NewInput(ctx, r, &src)
-	done, err := im.importRows(ctx, src,
-		func(g *growth.Growth, add rowAdder) (validate.Skipped, error) {
-			src.CSV.Review.Strict = g.Schema().Grow
-			skipped, err := im.readRows(in, g, add)
-			if err == nil { // the digest must also cover any bytes after the last row
-				_, err = io.Copy(io.Discard, in)
-			}
-			return skipped, err
-		}, func() string { return in.digest() })
-	if err != nil && src.CSV.Review.Sheet != "" && !im.table.Schema().Keyed() {
-		// Importing the workbook's sheet failed, so check whether the same sheet was imported
-		// before. The check can use the file's digest despite the failure, because a workbook is
-		// read in full before any row is parsed.
-		old = repeatedImport(im.table.State(), in.digest(), &src)
-	}
-	noOwners := old != nil && errors.Is(err, validate.ErrMissingColumn)
-	if noOwners || err != nil && settled(old) {
-		return im.alreadyImported(old, src, nil)
-	}
-	return done, err
+	return im.importRows(ctx, &src, func(f *fileWriter) (validate.Skipped, error) {
+		src.CSV.Omitted = f.omit
+		skipped, err := im.readRows(in, f.growth, f.add)
+		if err == nil { // the digest must also cover any bytes after the last row
+			_, err = io.Copy(io.Discard, in)
+		}
+		return skipped, err
+	}, in.digest)
 }
 
 // ImportIDX adds images and labels in the IDX format used by MNIST.
@@ -175,8 +128,8 @@ func (im *Importer) ImportIDX(
 	defer func() { im.logRefusal(ctx, src, done, err) }()
 	x := NewInput(ctx, images, &src)
 	y := NewInput(ctx, labels, &Source{})
-	return im.importRows(ctx, src, func(g *growth.Growth, add rowAdder) (validate.Skipped, error) {
-		err := readers.ReadIDX(x, y, g.Schema(), src.Positive, add)
+	return im.importRows(ctx, &src, func(f *fileWriter) (validate.Skipped, error) {
+		err := readers.ReadIDX(x, y, f.growth.Schema(), src.Positive, f.add)
 		if err != nil {
 			err = fmt.Errorf("%s: %w", strings.TrimSuffix(src.Name+", "+src.Labels, ", "), err)
 		}
@@ -187,82 +140,29 @@ func (im *Importer) ImportIDX(
 	})
 }
 
-// importedBefore returns the earlier import of the same file, which it finds by the file's digest.
-// It returns nil if there is none, and in these cases:
-//
-//   - The file is not seekable.
-//   - The table has a key or ReplaceGroups. The file's rows may then have been replaced or deleted
-//     since the earlier import.
-//   - The file is a workbook, whose digest does not identify the sheet.
-func (im *Importer) importedBefore(
-	ctx context.Context, r io.Reader, src *Source,
-) (*engine.Import, error) {
-	file, ok := r.(io.ReadSeeker)
-	if !ok || schemas.MergesFiles(im.table.Schema()) {
-		return nil, nil
-	}
-	start, err := file.Seek(0, io.SeekCurrent)
-	if err != nil {
-		return nil, nil // a pipe is an *os.File, but cannot seek
-	}
-	in := NewInput(ctx, file, &Source{CSV: src.CSV})
-	workbook := isWorkbook(in)
-	if _, err := io.Copy(io.Discard, in); err != nil {
-		return nil, err
-	}
-	if _, err := file.Seek(start, io.SeekStart); err != nil {
-		return nil, err
-	}
-	if workbook {
-		return nil, nil
-	}
-	return repeatedImport(im.table.State(), in.digest(), src), nil
-}
-
-func (im *Importer) alreadyImported(old *engine.Import, src Source, err error) (Imported, error) {
-	if err != nil {
-		return Imported{}, im.notImported(src, err)
-	}
-	return Imported{Import: *old, Already: true}, nil
-}
-
-func (im *Importer) notImported(src Source, err error) error {
-	err = fmt.Errorf("import %s into %s: %w", src.Name, im.table.Path(), err)
-	return usererr.WithKind(err, ErrNotImported)
-}
-
 // importRows imports the rows that the `read` callback produces. It writes the rows in several
 // database transactions. The rows become visible only when the last transaction commits.
 func (im *Importer) importRows(
-	ctx context.Context, src Source, read func(*growth.Growth, rowAdder) (validate.Skipped, error),
+	ctx context.Context, src *Source, read func(*fileWriter) (validate.Skipped, error),
 	digest func() string,
-) (_ Imported, err error) {
+) (Imported, error) {
 	f, err := im.beginImport(src)
 	if err != nil {
-		return Imported{}, im.notImported(src, err)
+		return Imported{}, usererr.WithKind(
+			fmt.Errorf("import %s into %s: %w", src.Name, im.table.Path(), err), ErrNotImported)
 	}
 	defer f.close()
-	skipped, err := read(f.growth, f.add)
-	var done Imported
-	// Save the number of rows that are neither expired nor blocked by an erasure. f.file.rows holds
-	// this number now, but may decrease later when duplicates are dropped.
-	admitted := f.file.rows
+	skipped, err := read(f)
 	err = errors.Join(err, ctx.Err())
-	if err == nil && admitted+f.gate.Expired+f.gate.Blocked == 0 {
+	if err == nil && f.file.read == 0 {
 		err = noRows(f.baseSchema, src.Name, src.withoutTotals(skipped))
 	}
 	if err == nil {
-		err = checkGroupOwners(f.owners, f.baseSchema, &src, &skipped)
+		err = checkGroupOwners(f.owners, f.baseSchema, src, &skipped)
 	}
-	done.Skipped = skipped
-	if err == nil && admitted > 0 {
+	var done Imported
+	if err == nil {
 		done, err = f.commit(ctx, digest(), skipped)
-	} else if err == nil {
-		done.Erased, err = f.commitBlocked(ctx, digest(), skipped.Absent)
-	}
-	if err == nil && admitted == 0 && src.dry == nil {
-		hasRows := f.gate.Expired+f.gate.Blocked > 0
-		err = im.table.SaveImportLog(ctx, func(tx *table.Tx) { tx.LogIdleFile(digest(), hasRows) })
 	}
 	if err != nil {
 		return Imported{}, usererr.WithKind(fmt.Errorf("import into %s: %w", im.table.Path(), err),
@@ -310,8 +210,9 @@ func refusalKind(err error) importlog.Kind {
 		return importlog.DiskFull
 	case errors.Is(err, engine.ErrNotStored), errors.Is(err, engine.ErrDamaged):
 		return importlog.NotStored
-	case errors.Is(err, ErrOverlap):
-		return importlog.ImportedBefore
+	case errors.Is(err, ErrOverlap), errors.Is(err, ErrUndeclared), errors.Is(err, ErrOtherSource),
+		errors.Is(err, ErrOlderFile):
+		return importlog.LooksWrong
 	case errors.Is(err, ErrRepeatedKey):
 		return importlog.BadRows
 	}

@@ -12,12 +12,11 @@
 //	validate     validate*.go     compare with earlier rows; warnings.go stores the result
 //	filter       importwriter.go  skip if expired, or if the row owner was erased
 //	stage        staged.go        write to blocks that readers cannot see yet
-//	deduplicate  dedup_*.go       by key (an upsert), by file digest, or by values
-//	backfill     backfill_*.go    fill in the key, owner or text of an equal stored row
+//	plan         plan*.go         add, update and remove rows by their records, or refuse the file
 //	commit       importwriter.go  make visible, together with any schema growth
 //
-// Rows that pass the filter are called admitted. append.go and feedback.go implement the same steps
-// for small batches, which are held in memory.
+// Rows that pass the filter are called admitted. append.go passes a small batch, which is held in
+// memory, to the same planner. feedback.go stores the outcomes of predictions.
 package ingest
 
 import (

@@ -9,6 +9,7 @@ import (
 	"hash"
 	"io"
 	"path/filepath"
+	"strings"
 
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/readers"
@@ -46,8 +47,6 @@ type Source struct {
 	// policy protects single rows, because one row's fate would then depend on other rows.
 	OnlyEqualOverlaps bool
 
-	Overlap Overlap // how to handle duplicate rows in a table without a key
-
 	dry *dryRun // nil for a real import
 	// batch is true if the rows come from Append and not from a file import. A batch uses the
 	// table's saved format options and time zone, but never changes them.
@@ -66,6 +65,26 @@ func (src *Source) shares(table *schemas.Schema) (engine.Shares, error) {
 		return engine.SharesFor(table), nil
 	}
 	return src.Shares, src.Shares.Validate()
+}
+
+// check returns an error if the source's name or declaration is invalid.
+func (src *Source) check() error {
+	return cmp.Or(records.CheckSourceName(src.System), src.Exports.Check())
+}
+
+func (src *Source) source() records.Source {
+	if src.batch && strings.TrimSpace(src.System) == "" {
+		return records.Loose
+	}
+	return records.SourceOf(src.System)
+}
+
+// aliases returns those of the last row read.
+func (src *Source) aliases() records.Aliases {
+	if src.CSV.Aliases == nil {
+		return ""
+	}
+	return *src.CSV.Aliases
 }
 
 // hasDefaultSplit reports whether the source leaves the split to the table.
@@ -142,6 +161,7 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 	if !in.src.batch && hasTimeParts(schema) && (isEmpty(st) || !hasFileImport(st)) {
 		release, served = im.servedZone(schema.Name)
 	}
+	in.src.CSV.Aliases = new(records.Aliases)
 	how, err := im.formatOptions(in.src, served)
 	if err != nil {
 		return validate.Skipped{}, err
