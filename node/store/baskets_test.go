@@ -83,8 +83,8 @@ func TestLaterExportsOfAPurchaseLog(t *testing.T) {
 		}
 		done := importPurchases(t, s, schema, day(500, 0))
 		n, _ := s.Count(Train)
-		if keyed && n != 700 || !keyed && !strings.Contains(done.Overlap, "100 of its 200 rows") {
-			t.Errorf("keyed %v: %d rows, and the warning %q", keyed, n, done.Overlap)
+		if n != 700 || done.Unchanged != 100 {
+			t.Errorf("keyed %v: %s, and %d rows", keyed, done, n)
 		}
 	}
 }

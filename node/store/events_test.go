@@ -20,7 +20,7 @@ const eventHeader = "at,session,user,kind,item,term\n"
 // eventSchema returns an event log without the named columns.
 func eventSchema(without ...string) *schemas.Schema {
 	s := &schemas.Schema{Name: "s", Unit: "row", Label: "item", Grow: true, Baskets: true,
-		ReplaceGroups: true, Columns: []schemas.Column{
+		Columns: []schemas.Column{
 			{Name: "at", Kind: schemas.Time, Required: true},
 			{Name: "session", Session: true},
 			{Name: "user", Owner: true},
@@ -79,9 +79,7 @@ func (e *eventTable) tryFile(text string) (Imported, error) {
 func (e *eventTable) file(text string) Imported {
 	e.t.Helper()
 	done, err := e.tryFile(text)
-	if err != nil || done.Overlap != "" {
-		e.t.Fatal(err, done.Overlap)
-	}
+	must(e.t, err)
 	return done
 }
 

@@ -46,7 +46,7 @@ func TestRestoreKeepsTheDaysOfAnEmptiedTable(t *testing.T) {
 	deleteAll(t, s)
 	onDay(s, 9)
 	must(t, backup(s))
-	wantImported(t, importOrders(t, s, ordersFrom(700, 4000), Source{}), 3200, 0, 100, 0)
+	wantImported(t, importOrders(t, s, ordersFrom(700, 4000), Source{}), 3200, 0, 100)
 	wantFirst(t, s, 0, 800, first)
 	wantFirst(t, s, 800, 4000, second)
 }

@@ -152,7 +152,7 @@ func TestATableGainsItsGroupColumn(t *testing.T) {
 			t.Error("a table without groups accepts a job that has them")
 		}
 		must(t, s.SetSchema(job))
-		if got := importOrders(t, s, file, Source{}); got.Added > 0 || got.Replaced+got.Named != 3000 {
+		if got := importOrders(t, s, file, Source{}); got.Added > 0 || got.Replaced != 3000 {
 			t.Errorf("%+v", got)
 		}
 		if fmt.Sprint(before) != fmt.Sprint(splitsByLine(t, s)) || wantStraddling(t, s) < 400 {

@@ -110,7 +110,7 @@ func TestJournalSurvivesAKill(t *testing.T) {
 		if i < 2 {
 			continue
 		}
-		wantImported(t, importOrders(t, after, ordersFrom(2, 3), Source{}), 0, 1, 0, 0)
+		wantImported(t, importOrders(t, after, ordersFrom(2, 3), Source{}), 0, 1, 0)
 		err := after.AddExample("1", orderRow(t, s, 999, true), s.db().Now())
 		if !errors.Is(err, ErrAnswered) {
 			t.Fatalf("after call %d, a second outcome: %v", i, err)

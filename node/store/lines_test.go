@@ -20,10 +20,11 @@ type lineTable struct {
 	*forgetful
 	s      *Store
 	header string
+	src    Source // the flags of the next imports
 }
 
 const (
-	labelledLines = `{"name":"t","unit":"row","label":"y","grow":true,"replaceGroups":true,"columns":[
+	labelledLines = `{"name":"t","unit":"row","label":"y","grow":true,"columns":[
 		{"name":"n","kind":"numeric","min":-1e6,"max":1e6},{"name":"y","kind":"boolean"},
 		` + orderGroup + lineTime + `
 		{"name":"who","kind":"id","hashed":true,"min":1,"max":1e15,"owner":true}]}`
@@ -34,7 +35,8 @@ const (
 var (
 	noGroup     = []string{orderGroup, ""}
 	noTime      = []string{lineTime, ""}
-	notReplaced = []string{`"replaceGroups":true,`, ""}
+	// A stored schema may have this key, which has no effect.
+	replaceGroups = []string{`"grow"`, `"replaceGroups":true,"grow"`}
 	delayed     = []string{`"grow"`, `"labelDelay":"30d","grow"`}
 	withPending = []string{`"boolean"}`, `"boolean","pending":["sent"]}`}
 	ownerGroup  = []string{orderGroup, "", `"owner":true`, `"owner":true,"group":true`}
@@ -45,7 +47,7 @@ var (
 )
 
 func newLineTable(t *testing.T, edits ...string) *lineTable {
-	l := &lineTable{forgetful: newForgetful(t), header: "order,who,at,n,y"}
+	l := &lineTable{forgetful: newForgetful(t), header: "order,who,at,n,y", src: Source{Name: "f"}}
 	l.edit(edits...)
 	return l
 }
@@ -74,9 +76,9 @@ func (l *lineTable) file(rows string) *strings.Reader {
 func (l *lineTable) export(day int, rows string) Imported {
 	l.t.Helper()
 	l.now = l.start.AddDate(0, 0, day)
-	dry, err := l.DryRun(l.t.Context(), "t", nil, l.file(rows), nil, Source{Name: "f"})
+	dry, err := l.DryRun(l.t.Context(), "t", nil, l.file(rows), nil, l.src)
 	l.ok(err)
-	got, err := l.s.Import(l.t.Context(), l.file(rows), Source{Name: "f"})
+	got, err := l.s.Import(l.t.Context(), l.file(rows), l.src)
 	l.ok(err)
 	if !strings.HasSuffix(got.String(), dry.String()) {
 		l.t.Errorf("dry run: %s; import: %s", dry, got)
@@ -101,53 +103,120 @@ func (l *lineTable) wantLines(want string) map[string]Meta {
 	return metas
 }
 
-func TestAFileReplacesTheLinesOfItsOrders(t *testing.T) {
+// refused checks that an import fails with the given error, and changes nothing.
+func (l *lineTable) refused(rows string, want error, text ...string) {
+	l.t.Helper()
+	before := l.s.Revision()
+	_, err := l.s.Import(l.t.Context(), l.file(rows), l.src)
+	if !errors.Is(err, want) || l.s.Revision() != before {
+		l.t.Fatalf("%v; want %v", err, want)
+	}
+	nodetest.WantError(l.t, err, text...)
+}
+
+// In each case, the second file is refused if `asked` is set, and then imported with that declaration.
+func TestAFileUpdatesTheRecordsThatItRepeats(t *testing.T) {
+	dayLog := slices.Concat(noGroup, purchaseLog)
 	for name, c := range map[string]struct {
-		edits                                 []string
-		first, second, want, summary, warning string
+		edits               []string
+		first, second       string
+		asked               Exports
+		want, summaryEnding string
 	}{
-		"scattered and identical lines": {nil, "a:1=0 b:2=0 a:1=0", "a:1=0 c:3=0 a:1=0 b:2=1 a:1=0",
-			"1=0 1=0 1=0 2=1 3=0", "2 rows added, 1 replaced, 2 unchanged", ""},
-		"fewer lines": {nil, "a:1=0 a:2=0 a:3=0 b:4=0", "a:5=0 a:3=0", "3=0 4=0 5=0",
-			"1 replaced, 1 unchanged, 1 removed from changed groups", ""},
-		"a cut order": {nil, "a:1=0 a:1=0 a:2=0", "a:1=0 a:2=0", "1=0 1=0 2=0",
-			"2 unchanged, 1 group only partly in the file, whose other lines stay", ""},
-		"a cut order with a new outcome": {nil, "a:1=0 a:2=0 a:3=0", "a:3=1", "1=0 2=0 3=1",
-			"1 group only partly in the file, whose other lines stay", ""},
-		"an older line that was pending": {withPending, "a:1=1 b:2=0", "a:50=sent b:2=0", "1=1 2=0",
-			"0 rows added, 0 replaced, 2 unchanged", ""},
-		"a new line that is pending": {withPending, "a:1=1", "a:2=1 a:50=sent", "2=1",
-			"1 row added, 1 replaced, 0 unchanged; the table has 1 row waiting for an outcome", ""},
-		"a reused number": {nil, "a:1=0", "a1:2=0", "1=0 2=0", "1 row added", ""},
-		"no time":         {noTime, "a:1=0", "a1:2=0", "2=0", "1 replaced, 0 unchanged", ""},
-		"a credit note":   {purchaseLog, "a:1=1 a:2=2", "a:-1=1", "-1=1 1=1 2=2", "1 row added", ""},
-		"another quantity": {purchaseLog, "a:1=1 a:2=2 a:-1=1", "a:3=2", "-1=1 3=2",
-			"1 removed from changed groups", ""},
-		"baskets without a group": {slices.Concat(noGroup, purchaseLog), "a:1=1 a:1=1 b:1=2",
-			"a:1=1 b:1=2 b:1=2 c:1=1", "1=1 1=1 1=1 1=2 1=2", "0 replaced, 2 unchanged", ""},
-		"a change without a group": {noGroup, "a:1=0 b:2=0", "a:1=1 b:2=0", "1=0 1=1 2=0",
-			"1 row added, 0 replaced, 1 unchanged", "1 row with the time of a stored row"},
-		"neither group nor time": {slices.Concat(noGroup, noTime), "a:1=0 b:2=0", "b:2=0 a:1=0",
-			"1=0 1=0 2=0 2=0", "2 rows added", "are now stored twice"},
-		"undated customers": {slices.Concat(ownerGroup, noTime), "a:1=0", "a:2=0", "1=0 2=0",
-			"1 row added", ""},
-		"an older schema": {notReplaced, "a:1=0", "a:2=0", "1=0 2=0", "1 row added", ""},
+		"scattered and identical lines": {nil, "a:1=0 b:2=0 a:1=0", "a:1=0 c:3=0 a:1=0 b:2=1 a:1=0", "",
+			"1=0 1=0 1=0 2=1 3=0", "2 rows added, 1 replaced, 2 unchanged"},
+		"a stored schema's key": {replaceGroups, "a:1=0", "a:1=1", "", "1=1", "1 replaced, 0 unchanged"},
+		"an exchanged line": {nil, "a:1=0 a:2=0 a:3=0", "a:1=0 a:2=0 a:4=0", "", "1=0 2=0 4=0",
+			"1 row added, 0 replaced, 2 unchanged, 1 removed"},
+		"a cancelled order": {nil, "a:1=0 b:2=0 c:3=0", "a:1=0 c:3=0", ExportsComplete, "1=0 3=0",
+			"2 unchanged, 1 removed"},
+		"only changed orders": {nil, "a:1=0 a:2=0 b:3=0", "a:1=1", ExportsOrders, "1=1 3=0",
+			"1 replaced, 0 unchanged, 1 removed"},
+		"only changed lines": {nil, "a:1=0 a:2=0 b:3=0", "a:1=1", ExportsRows, "1=1 2=0 3=0",
+			"1 replaced, 0 unchanged"},
+		"an order that is cut at the file's start": {nil, "a:1=0 a:2=0 b1:3=0", "a:2=0 b1:3=0 c2:4=0", "",
+			"1=0 2=0 3=0 4=0", "1 row added, 0 replaced, 2 unchanged"},
+		"a line that is pending again": {withPending, "a:1=1 b:2=0", "a:1=sent b:2=0", "", "1=1 2=0",
+			"0 rows added, 0 replaced, 2 unchanged"},
+		"a line without its outcome": {nil, "a:1=1 b:2=0", "a:1= b:2=0", "", "1=1 2=0",
+			"1 unchanged, 1 row without an outcome skipped"},
+		"a reused number": {nil, "a:1=0", "a1:2=0", "", "1=0 2=0", "1 row added"},
+		"no time":         {noTime, "a:1=0 b:2=0", "a1:1=1 b:2=0", "", "1=1 2=0", "1 replaced, 1 unchanged"},
+		"a credit note": {purchaseLog, "a:1=1 a:2=2", "a:1=1 a:2=2 a:-1=1", "", "-1=1 1=1 2=2",
+			"1 row added, 0 replaced, 2 unchanged"},
+		"another quantity": {purchaseLog, "a:1=1 a:2=2", "a:3=2 a:1=1", "", "1=1 3=2",
+			"1 replaced, 1 unchanged"},
+		"more sales on the same day": {dayLog, "a:1=1 b:1=2", "b:1=2 c:1=1", ExportsRows,
+			"1=1 1=1 1=2 1=2", "2 rows added"},
+		"the same day again, with more sales": {dayLog, "a:1=1 b:1=2", "a:1=1 b:1=2 c:1=1", ExportsComplete,
+			"1=1 1=1 1=2", "1 row added, 0 replaced, 2 unchanged"},
+		"an outcome without a group": {noGroup, "a:1=0 b:2=0", "a:1=1 b:2=0", "", "1=1 2=0",
+			"1 replaced, 1 unchanged"},
+		"neither group nor time": {slices.Concat(noGroup, noTime), "a:1=0 b:2=0", "b:2=0 a:1=0", "",
+			"1=0 2=0", "0 rows added, 0 replaced, 2 unchanged"},
+		"undated customers": {slices.Concat(ownerGroup, noTime), "a:1=0", "a:2=0", "", "1=0 2=0",
+			"1 row added"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLineTable(t, c.edits...)
-			l.export(1, c.first)
-			got := l.export(2, c.second)
-			if !strings.HasSuffix(got.String(), c.summary) || !strings.Contains(got.Overlap, c.warning) ||
-				c.warning == "" && got.Overlap != "" {
-				t.Errorf("%s; warning %q", got, got.Overlap)
+			l.export(3, c.first)
+			if c.asked != "" {
+				l.refused(c.second, ErrUndeclared)
+				l.src.Exports = c.asked
+			}
+			if got := l.export(4, c.second); !strings.HasSuffix(got.String(), c.summaryEnding) {
+				t.Error(got)
 			}
 			l.wantLines(c.want)
 			l.restart()
 			l.s = l.named("t")
-			l.export(3, c.second)
+			l.src.Exports = ""
+			for _, again := range []string{c.second, c.first} {
+				if got := l.export(5, again); !got.Already {
+					t.Errorf("%s again: %s", again, got)
+				}
+			}
 			l.wantLines(c.want)
 		})
 	}
+}
+
+func TestARefusalGivesCountsAndTheEarlierFile(t *testing.T) {
+	l := newLineTable(t)
+	l.src.Name = "north-0412.csv"
+	l.export(9, "a:1=0 b1:2=0 b1:3=0 c1:4=0 d2:5=0 e3:6=1")
+	l.src.Name = "next.csv"
+	l.refused("a:1=0 d2:5=0 e3:6=1", ErrUndeclared,
+		"next.csv lacks 2 orders that north-0412.csv had for the same days")
+	l.src.Exports = ExportsComplete
+	l.refused("f:7=0 g3:8=0", ErrOtherSource, "would remove or contradict 6 of the 6 rows")
+	l.refused("a:1=1 b1:2=0 b1:3=0 c1:4=0 d2:5=0", ErrOlderFile, "bring back 1 row")
+	l.src.System = "Till 2"
+	l.export(9, "f:7=0 g3:8=0")
+	l.src.System = "till 3"
+	l.refused("f:7=0 g3:8=0", ErrNotImported, "for another source")
+	l.src = Source{Replace: true}
+	l.export(9, "b1:2=1")
+	l.wantLines("1=0 2=1 5=0 6=1 7=0 8=0")
+}
+
+func TestSkippedRowsProtectTheirRecords(t *testing.T) {
+	for _, edits := range [][]string{nil, noGroup} {
+		l := newLineTable(t, edits...)
+		l.src = Source{Exports: ExportsComplete, CSV: readers.CSV{SkipBad: 1}}
+		l.export(9, "a:1=0 b1:2=0 c2:3=0 d3:4=0 e3:5=0")
+		if got := l.export(9, "a:1=0 b1:x=0 d3:4=0 e3:5=0"); got.Removed != 1 {
+			t.Error(got)
+		}
+		l.wantLines("1=0 2=0 4=0 5=0")
+	}
+}
+
+func TestAWrongDateDoesNotMakeLaterFilesOld(t *testing.T) {
+	l := newLineTable(t)
+	l.export(3, "a:1=0 b1:2=0 c9000:3=0")
+	l.export(3, "a:1=1 b1:2=0 d2:4=0")
+	l.wantLines("1=1 2=0 3=0 4=0")
 }
 
 // Live metrics count a row when it is first seen or matures, so both times must stay.
@@ -161,7 +230,7 @@ func TestLinesMatureOnceAndKeepTheirMetadata(t *testing.T) {
 			strings.Contains(fmt.Sprint(first.Skipped.Warnings), "never mature") {
 			t.Errorf("%s; %v", got, first.Skipped.Warnings)
 		}
-		wantImported(t, l.export(32, "a:1=0 a:2= a:3=0 d32:6=0"), 1, 0, 3, 0)
+		wantImported(t, l.export(32, "a:1=0 a:2= a:3=0 d32:6=0"), 1, 0, 3)
 		for row, m := range l.wantLines("1=0 2=1 3=0") {
 			if m != before[row] || m.FirstSeen != first.Import.Time.Unix() {
 				t.Errorf("row %s: %+v, was %+v", row, m, before[row])
@@ -172,54 +241,57 @@ func TestLinesMatureOnceAndKeepTheirMetadata(t *testing.T) {
 
 func TestLinesThroughPostsDeletionsAndErasures(t *testing.T) {
 	l := newLineTable(t)
-	first := l.export(1, "a:1=0 b:2=0")
-	l.export(2, "b:2=0 c:3=0")
-	_, err := l.s.Delete(first.Import.ID)
+	first := l.export(3, "a:1=0 b1:2=0")
+	l.export(3, "b1:2=0 c2:3=0")
+	deleted, err := l.s.Delete(first.Import.ID)
+	if err != nil || deleted.Rows != 2 || deleted.Shared != 1 {
+		t.Errorf("%+v, %v", deleted, err)
+	}
+	l.wantLines("2=0 3=0")
+	_, err = l.s.Append(t.Context(), l.file("c2:3=0 c2:4=0 d2:5=0"), Source{}, "")
 	l.ok(err)
-	l.wantLines("3=0")
-	l.export(3, "b:2=0 c:3=0")
-	_, err = l.s.Append(t.Context(), l.file("c:3=0 c:4=0"), Source{}, "")
-	l.ok(err)
-	l.wantLines("2=0 3=0 3=0 4=0")
+	l.wantLines("2=0 3=0 4=0 5=0")
 	l.erase("b")
-	if got := l.export(4, "b:2=1 c:5=1"); got.Blocked != 1 || got.Removed != 2 {
+	if got := l.export(4, "b1:2=1 c2:3=0 c2:4=1"); got.Blocked != 1 || got.Added+got.Removed != 0 {
 		t.Error(got)
 	}
-	l.wantLines("5=1")
+	l.wantLines("3=0 4=1 5=0")
 }
 
-func TestReplacingGroupsCanBeTurnedOnAndBindsPrivateJobs(t *testing.T) {
-	l := newLineTable(t, slices.Concat(noGroup, notReplaced)...)
+func TestOrderNumbersAndRemovalsBindPrivateJobs(t *testing.T) {
+	l := newLineTable(t, noGroup...)
 	l.export(1, "a:1=0 a:2=0 b:3=0")
-	l.edit(noGroup...)
-	if l.s.HasInherited() {
+	if l.s.HasInherited() || l.s.CheckStableSplit() != nil {
 		t.Error("rows without a group depend on each other")
 	}
 	l.edit()
 	l.export(2, "a:1=0 a:2=0 b:3=0 c:4=0")
-	l.header = "order,who,at,y"
-	l.export(3, "a:0 a:1")
-	l.wantLines("1=0 2=1 3=0 4=0")
-	on := l.s.HasInherited()
-	l.edit(notReplaced...)
-	if !on || !l.s.HasInherited() {
-		t.Errorf("rows depend on their group: %v, then %v", on, l.s.HasInherited())
+	l.wantLines("1=0 2=0 3=0 4=0")
+	if !l.s.HasInherited() {
+		t.Error("the lines of an order are independent")
+	}
+	for _, src := range []Source{{Exports: ExportsComplete}, {Replace: true}} {
+		l.src = src
+		l.export(3, "d1:5=0")
+		l.src = Source{Exports: ExportsOrders}
+		l.export(3, "e2:6=0")
+		nodetest.WantError(t, l.s.CheckStableSplit(), "--exports complete or --replace")
+		for _, r := range l.s.List() {
+			_, err := l.s.Delete(r.ID)
+			l.ok(err)
+		}
+		l.export(3, "e2:6=0")
+		l.ok(l.s.CheckStableSplit())
 	}
 }
 
-func TestRowsWithoutAGroupGainAColumnButRefuseAChange(t *testing.T) {
+func TestAPolicyAcceptsOnlyOverlapsOfEqualRowsWithoutIDs(t *testing.T) {
 	l := newLineTable(t, noGroup...)
+	l.src = Source{OnlyEqualOverlaps: true, Exports: ExportsOrders}
 	l.export(1, "a:1=0 b:2=0 c:3=0")
-	strict := Source{Overlap: OverlapRefuse}
-	_, err := l.s.Import(t.Context(), l.file("a:1=0 b:2=0 c:3=1"), strict)
-	if !errors.Is(err, ErrOverlap) {
-		t.Errorf("a changed row: %v", err)
-	}
-	l.edit(orderGroup, `{"name":"m","kind":"numeric","max":9},`)
-	l.header += ",m"
-	got, err := l.s.Import(t.Context(), l.file("a:1=0,5 b:2=0,5 d:4=0,5"), strict)
-	l.ok(err)
-	wantImported(t, got, 1, 2, 0, 0)
+	l.refused("a:1=0 b:2=0 c:3=1", ErrOverlap, "changes or lacks 1 row")
+	l.refused("a:1=0 b:2=0 c:4=0", ErrOverlap, "changes or lacks 1 row")
+	wantImported(t, l.export(2, "a:1=0 b:2=0 c:3=0 d1:4=0"), 1, 0, 3)
 }
 
 func TestAGuestsLinesStayWithoutACustomer(t *testing.T) {
@@ -232,24 +304,25 @@ func TestAGuestsLinesStayWithoutACustomer(t *testing.T) {
 		file += fmt.Sprintf("NA,%s,%d,0\n", day, n)
 	}
 	importOrders(t, l.s, file, Source{})
-	wantImported(t, importOrders(t, l.s, file+"bob,"+day+",1,1\n", Source{}), 1, 0, 330, 0)
+	wantImported(t, importOrders(t, l.s, file+"bob,"+day+",1,1\n", Source{Exports: ExportsComplete}), 1, 0, 330)
 }
 
 func TestLinesBeyondTheSortBuffer(t *testing.T) {
 	tier.Long.Require(t)
 	var first, second []byte
-	for n := range 40_000 { // one oversized group, and 10,000 orders that shrink
+	for n := range 40_000 { // one very large order, and 10,000 orders that lose a line
 		first = fmt.Appendf(first, "a:%d=0 b-%d:%d=0 ", n, n%10_000, n)
 		second = fmt.Appendf(second, "a:%d=0 ", n+5)
 		if n >= 10_000 {
-			second = fmt.Appendf(second, "b-%d:%d=1 ", n%10_000, n+n/30_000)
+			second = fmt.Appendf(second, "b-%d:%d=1 ", n%10_000, n)
 		}
 	}
 	l := newLineTable(t)
+	l.src.Exports = ExportsOrders
 	l.export(1, string(first))
 	got := l.export(2, string(second))
-	wantImported(t, got, 5, 30_000, 39_995, 0)
-	if n := l.s.table.State().Imports[0].Rows; got.Removed != 10_000 || n != 70_000 {
+	wantImported(t, got, 5, 30_000, 39_995)
+	if n := l.s.table.State().Len(); got.Removed != 10_005 || n != 70_000 {
 		t.Errorf("%s; %d rows are left", got, n)
 	}
 }
@@ -278,30 +351,8 @@ func TestAMarkerIsNoCustomer(t *testing.T) {
 	}
 }
 
-func TestRestartedGroupNumbersNeedConfirmation(t *testing.T) {
-	receipts := func(first, shift int) (rows string) { // 20 receipts of one to three lines
-		for n := range 20 {
-			for k := range 1 + (n+shift)%3 {
-				rows += fmt.Sprintf("%c:%d=%d ", 'a'+n, first+k, n%2)
-			}
-		}
-		return rows
-	}
-	l := newLineTable(t, noTime...)
-	l.export(1, receipts(20, 0))
-	l.export(2, receipts(24, 0)) // the same orders, each with changed values
-	_, err := l.s.Import(t.Context(), l.file(receipts(28, 1)), Source{})
-	if err == nil || !strings.Contains(err.Error(), "the numbers may restart") {
-		t.Fatal(err)
-	}
-	got, err := l.s.Import(t.Context(), l.file(receipts(28, 1)), Source{CSV: readers.CSV{AsIs: true}})
-	if err != nil || got.Removed == 0 {
-		t.Error(got, err)
-	}
-}
-
 func TestDatesHaveNoUnit(t *testing.T) {
-	for _, edits := range [][]string{nil, notReplaced} {
+	for _, edits := range [][]string{nil, noGroup} {
 		l := newLineTable(t, append(edits, lineTime,
 			lineTime+`{"name":"due","kind":"numeric","since":"at","duration":"days","max":9999},`)...)
 		l.header += ",due"

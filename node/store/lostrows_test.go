@@ -45,7 +45,7 @@ func TestSmallFileKeepsItsFirstDay(t *testing.T) {
 		f.restart()
 		t.Run(name, func(t *testing.T) {
 			wantAmong(t, f.Main(), before, 100)
-			wantImported(t, importOrders(t, f.Main(), file, Source{}), 100, 0, 0, 0)
+			wantImported(t, importOrders(t, f.Main(), file, Source{}), 100, 0, 0)
 			wantAmong(t, f.Main(), before, 0)
 		})
 	}

@@ -58,7 +58,7 @@ func TestTheSameFileGivesRowsTheirOwners(t *testing.T) {
 		f, s, add := lateOwner(t, file)
 		before := s.List()
 		f.wantOwner("u7", 0, "rows")
-		if got := add(file); got.Named != 2500 || got.Added != 0 || got.Already {
+		if got := add(file); got.Replaced != 2500 || got.Added != 0 || got.Already {
 			t.Errorf("%d values: %s", values, got)
 		}
 		if got := add(file); !got.Already || !slices.Equal(s.List(), before) {
@@ -71,12 +71,12 @@ func TestTheSameFileGivesRowsTheirOwners(t *testing.T) {
 
 func TestALaterExportGivesRowsTheirOwners(t *testing.T) {
 	f, s, add := lateOwner(t, visits(10, 2000, 1e7))
-	if got := add(visits(5000, 5100, 1e7)); got.Named != 0 || got.Added != 100 {
+	if got := add(visits(5000, 5100, 1e7)); got.Replaced != 0 || got.Added != 100 {
 		t.Errorf("other rows: %s", got)
 	}
 	// one row now belongs to a guest
 	got := add(strings.Replace(visits(100, 3000, 1e7), "u3,", ",", 1))
-	if got.Named != 1900 || got.Added != 1000 || got.Import.Rows != 1000 || got.Overlap != "" {
+	if got.Replaced != 1900 || got.Added != 1000 || got.Import.Rows != 1000 {
 		t.Errorf("%s; %+v", got, got)
 	}
 	f.wantOwner("u7", 58+2, "rows")
@@ -92,7 +92,7 @@ func TestALaterExportGivesRowsTheirOwners(t *testing.T) {
 
 func TestRowsThatAreEqualByChanceGainNoOwners(t *testing.T) {
 	_, _, add := lateOwner(t, "who,n,y\n"+strings.Repeat("a,1,1\nb,2,1\n", 20))
-	if got := add("who,n,y\nc,2,1\nd,2,1\ne,1,1\n"); got.Named != 0 || got.Added != 3 {
+	if got := add("who,n,y\nc,2,1\nd,2,1\ne,1,1\n"); got.Replaced != 0 || got.Added != 3 {
 		t.Error(got)
 	}
 }
@@ -104,7 +104,7 @@ func TestOwnersComeAfterAnErasure(t *testing.T) {
 		file := visits(0, 400, values)
 		f, s, add := lateOwner(t, file)
 		f.erase("u7")
-		if got := add(file); got.Named != 392 || got.Blocked != 8 || got.Erased != 8 {
+		if got := add(file); got.Replaced != 392 || got.Blocked != 8 || got.Erased != 8 {
 			t.Error(got)
 		}
 		if got := add(file); !got.Already {

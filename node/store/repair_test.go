@@ -103,7 +103,7 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 			for _, s := range []*Store{f.named("orders"), elsewhere.named("orders")} {
 				wantAmong(t, s, before, engine.MaxBlockRows)
 				wantImported(t, importOrders(t, s, file, Source{}), engine.MaxBlockRows, 0,
-					engine.MaxBlockRows+9, 0)
+					engine.MaxBlockRows+9)
 				wantAmong(t, s, before, 0)
 				if !importOrders(t, s, file, Source{}).Already {
 					t.Error("the file is imported a third time")

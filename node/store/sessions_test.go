@@ -18,7 +18,7 @@ import (
 
 func visitsSchema(customers bool) *schemas.Schema {
 	s := &schemas.Schema{Name: "visits", Unit: "row", Label: "item", Baskets: true,
-		ReplaceGroups: true, Columns: []schemas.Column{
+		Columns: []schemas.Column{
 			{Name: "item", Kind: schemas.ID, Min: 1, Max: 50},
 			{Name: "at", Kind: schemas.Time, Required: true},
 			{Name: "session", Session: true},

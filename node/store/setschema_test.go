@@ -146,8 +146,7 @@ func TestTableGainsAnOptionalColumn(t *testing.T) {
 
 			s, got := f.shop(newer, day("who,n,pay,y,coupon", ",1"))
 			rows, err := s.RowsAs(older.WithoutKeys(), Train)
-			if err != nil || len(rows) != c.rows || fmt.Sprint(rows[3]) != "[3 0 1]" ||
-				(got.Overlap != "") != (c.rows == 400) {
+			if err != nil || len(rows) != c.rows || fmt.Sprint(rows[3]) != "[3 0 1]" {
 				t.Errorf("%s; an older job reads %d rows, %v", got, len(rows), err)
 			}
 		})

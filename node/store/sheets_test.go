@@ -70,23 +70,18 @@ type sheetTable struct {
 	*Store
 	t       *testing.T
 	book    []byte
-	running bool // a running node gets a stream, a stopped one the file
 	src     Source
 }
 
 func newSheetTable(t *testing.T, sheets []sheet, keys ...string) *sheetTable {
 	return &sheetTable{Store: visitTable(t, keys...), t: t, book: workbook(t, sheets...),
-		src: Source{Name: "w.xlsx", Part: Train, CSV: dayFirst}}
+		src: Source{Name: "w.xlsx", Part: Train, CSV: dayFirst, Exports: ExportsOrders}}
 }
 
 func (s *sheetTable) try(name string) (Imported, error) {
 	src := s.src
 	src.CSV.Sheet = name
-	var file io.Reader = bytes.NewReader(s.book)
-	if s.running {
-		file = io.MultiReader(file)
-	}
-	return s.Import(s.t.Context(), file, src)
+	return s.Import(s.t.Context(), bytes.NewReader(s.book), src)
 }
 
 // want imports a sheet, and checks the number of stored rows and the import's message.
@@ -94,7 +89,7 @@ func (s *sheetTable) want(name string, rows int, says string) Imported {
 	s.t.Helper()
 	done, err := s.try(name)
 	must(s.t, err)
-	said := fmt.Sprint(done, done.Skipped.Warnings, done.Overlap)
+	said := fmt.Sprint(done, done.Skipped.Warnings)
 	if got := s.stored(); got != rows || !strings.Contains(said, says) {
 		s.t.Fatalf("after sheet %q the table has %d rows, want %d and %q: %s", name, got, rows,
 			says, said)
@@ -132,8 +127,7 @@ func (s *sheetTable) deleteAsTold(err error) {
 	must(s.t, err)
 }
 
-// After each import the table has the rows of all sheets so far, each once. Only an import made by
-// an earlier version may cause a rejection, and the test then applies the suggested fix.
+// After each import the table has the rows of all sheets so far, each once.
 func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
@@ -144,24 +138,12 @@ func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
 	choices := slices.Sorted(maps.Keys(ids))
 	run := func(s *sheetTable, earlier bool, order ...string) {
 		want := map[int]bool{}
-		for i, name := range order {
+		for i, name := range slices.Concat(order, order) {
 			before := len(want)
 			for _, id := range ids[name] {
 				want[id] = true
 			}
 			done, err := s.try(name)
-			unknown := ids[order[0]]
-			lacks := !slices.Contains(ids[name], unknown[0]) && !s.Schema().Keyed()
-			if earlier && len(want) > before && i > 0 && lacks {
-				if !errors.Is(err, ErrOverlap) || s.stored() != before {
-					s.t.Fatalf("%q, import %d: %v, %v", order, i, done, err)
-				}
-				s.deleteAsTold(err)
-				_, err = s.try(order[0])
-				must(s.t, err)
-				earlier = false
-				done, err = s.try(name)
-			}
 			if err != nil || s.stored() != len(want) || done.Added != len(want)-before {
 				s.t.Fatalf("%q, import %d: %v, %v; %d rows, want %d", order, i, done, err,
 					s.stored(), len(want))
@@ -170,37 +152,22 @@ func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
 				s.forgetSheets()
 			}
 		}
-		for _, name := range order {
-			done, err := s.try(name)
-			if err != nil || s.stored() != len(want) || !done.Already && !s.Schema().Keyed() {
-				s.t.Fatalf("%q, and %q again: %v, %v; %d rows", order, name, done, err, s.stored())
-			}
-		}
 		for _, r := range s.List() {
 			_, err := s.Delete(r.ID)
 			must(s.t, err)
 		}
 	}
-	for _, c := range []struct{ keyed, running, earlier bool }{
-		{false, false, false}, {false, false, true}, {false, true, false}, {false, true, true},
-		{true, false, false}, {true, false, true}, {true, true, false}, {true, true, true},
-	} {
-		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			t.Parallel()
-			var keys []string
-			if c.keyed {
-				keys = []string{"id"}
-			}
+	for _, keys := range [][]string{nil, {"id"}} {
+		for _, earlier := range []bool{false, true} {
 			s := newSheetTable(t, fourSheets, keys...)
-			s.running = c.running
 			for _, first := range choices {
 				for _, second := range choices {
 					for _, third := range choices {
-						run(s, c.earlier, first, second, third)
+						run(s, earlier, first, second, third)
 					}
 				}
 			}
-		})
+		}
 	}
 }
 
@@ -217,179 +184,51 @@ func TestAKnownWorkbookIsOpenedToFindItsSheet(t *testing.T) {
 	s.want("A", 4, "already")
 	_, err = s.try("d")
 	nodetest.WantError(t, err, `no sheet "d"`)
-
-	must(t, s.SetDialect(t.Context(), dialects.Dialect{}))
-	s.src.CSV = readers.CSV{} // now the sheet's dates cannot be parsed
-	s.want("a", 4, "already")
-	if _, err := s.try("b"); !errors.Is(err, schemas.ErrDates) {
-		t.Errorf("a new sheet that cannot be read: %v", err)
-	}
 }
 
-func TestRowsThatASheetLeftOutCanBeHad(t *testing.T) {
-	t.Parallel()
-	s := newSheetTable(t, fourSheets)
-	first := s.want("a", 3, "")
-	s.want("all", 5, `skipped 3 rows of sheet "all"`)
-	_, err := s.Delete(first.Import.ID)
-	must(t, err)
-	s.want("all", 5, "3 rows added")
-	s.want("all", 5, "already")
-
-	s = newSheetTable(t, fourSheets)
-	s.want("a", 3, "")
-	s.want("b", 5, "")
-	s.want("all", 5, "add --allow-overlap")
-	s.src.Overlap = OverlapAllow
-	s.want("all", 10, "5 of its 5 rows match stored rows")
-	s.want("all", 10, "already")
-
-	s = newSheetTable(t, fourSheets)
-	s.want("a", 3, "")
-	s.want("all", 5, "add --allow-overlap")
-	s.src.Overlap = OverlapAllow
-	s.want("all", 8, "3 rows added")
-	s.want("all", 8, "already")
-}
-
-func TestSheetsThatAreEqualByChanceKeepTheirRows(t *testing.T) {
+func TestTheSheetsOfOneDayNeedADeclaration(t *testing.T) {
 	t.Parallel()
 	s := newSheetTable(t, []sheet{{"a", []int{1, 2, 1, 1, 2}}, {"b", []int{2, 2, 1}}})
+	s.src.Exports = ""
 	s.want("a", 5, "")
-	s.want("b", 8, "3 rows of this sheet matched rows of other sheets, possibly by coincidence")
+	if _, err := s.try("b"); !errors.Is(err, ErrUndeclared) {
+		t.Errorf("a second sheet: %v", err)
+	}
+	s.src.Exports = ExportsRows
+	s.want("b", 8, "3 rows added")
 	s.want("b", 8, "already")
 	s.want("a", 8, "already")
 }
 
-func TestAnImportOfAnUnknownSheet(t *testing.T) {
-	t.Parallel()
-	for _, keys := range [][]string{nil, {"id"}} {
-		s := newSheetTable(t, fourSheets, keys...)
-		s.want("a", 3, "")
-		s.forgetSheets()
-		s.src.Overlap = OverlapAllow
-		s.want("a", 3, "already")
-		s.src.CSV = readers.CSV{}
-		if done := s.want("b", 5, "2 rows added"); (done.Skipped.Warnings == nil) != (keys != nil) {
-			t.Errorf("key %v: %q", keys, done.Skipped.Warnings)
-		}
-		s.src.Overlap = ""
-		s.want("b", 5, "already")
-	}
-
-	s := newSheetTable(t, []sheet{fourSheets[0], {name: "empty"}})
-	s.want("", 3, "")
-	s.forgetSheets()
-	if done := s.want("a", 3, "already"); len(done.Skipped.Warnings) > 0 {
-		t.Errorf("the only sheet with values: %q", done.Skipped.Warnings)
-	}
-}
-
-func TestASheetThatIsCorrectedDoesNotCountTwice(t *testing.T) {
+func TestASheetThatIsReadDifferentlyDoesNotCountTwice(t *testing.T) {
 	t.Parallel()
 	for _, keys := range [][]string{nil, {"id", "at"}} {
-		for _, earlier := range []bool{false, true} {
-			s := newSheetTable(t, fourSheets, keys...)
-			s.src.CSV = monthFirst
-			s.want("", 3, "")
-			if earlier {
-				s.forgetSheets()
-			}
-			s.src.CSV = dayFirst
-			_, err := s.try("a")
-			s.deleteAsTold(err)
-			s.want("a", 3, "3 rows added")
-
-			s.src.CSV = monthFirst
-			s.want("all", 8, "read the workbook with different flags")
-		}
-	}
-}
-
-// 4 April reads the same with day and month swapped, so both interpretations of a sheet have those
-// rows in common.
-func TestASheetThatMatchesInPartDoesNotCountTwice(t *testing.T) {
-	t.Parallel()
-	month := []int{1, 2, 3}
-	for id := 50; id < 90; id++ {
-		month = append(month, id)
-	}
-	start := func(earlier bool) *sheetTable {
-		s := newSheetTable(t, []sheet{{"a", month}, {"all", append([]int{4}, month...)}})
+		s := newSheetTable(t, fourSheets, keys...)
 		s.src.CSV = monthFirst
-		s.want("", 43, "")
-		if earlier {
-			s.forgetSheets()
-		}
+		s.want("", 3, "")
 		s.src.CSV = dayFirst
-		return s
+		_, err := s.try("a")
+		s.deleteAsTold(err)
+		s.want("a", 3, "3 rows added")
 	}
-	start(false).want("all", 47, "read the workbook with different flags")
-
-	s := start(true)
-	_, err := s.try("a")
-	s.deleteAsTold(err)
-	s.want("a", 43, "43 rows added")
-
-	s = start(true) // repeat the command of the original import
-	s.src.CSV = readers.CSV{}
-	if done := s.want("", 43, "already"); done.Skipped.Warnings != nil {
-		t.Errorf("no row differs: %q", done.Skipped.Warnings)
-	}
-	must(t, s.SetDialect(t.Context(), dialects.Dialect{Dates: dayFirst.Dates}))
-	s.src.CSV.AsIs = true
-	s.want("", 43, "has 3 rows that import")
-	s.want("a", 43, "has 3 rows that import")
-	if _, err := s.try("all"); !errors.Is(err, ErrOverlap) {
-		t.Errorf("a longer sheet: %v", err)
-	}
-}
-
-func TestASheetWarnsIfTheTableReadsInAnotherWayNow(t *testing.T) {
-	t.Parallel()
-	for _, now := range []dialects.Dialect{
-		{Dates: monthFirst.Dates}, {Dates: dayFirst.Dates, Zone: "Asia/Tokyo"},
-	} {
-		s := newSheetTable(t, fourSheets)
-		s.want("a", 3, "")
-		s.src.CSV = readers.CSV{AsIs: true}
-		if done := s.want("c", 4, ""); done.Skipped.Warnings != nil {
-			t.Errorf("a sheet that is read alike: %q", done.Skipped.Warnings)
-		}
-		must(t, s.SetDialect(t.Context(), now))
-		s.want("all", 9, "with different flags or in a different time zone")
-	}
-}
-
-func TestANewSheetWithKeysFollowsAnImportOfAnUnknownSheet(t *testing.T) {
-	t.Parallel()
-	s := newSheetTable(t, fourSheets, "id", "at")
-	s.want("a", 3, "")
-	s.forgetSheets()
-	s.src.CSV = readers.CSV{}
-	s.want("b", 5, "may have read the workbook with different flags")
 }
 
 func TestADamagedSheetGetsItsRowsBackOnce(t *testing.T) {
 	t.Parallel()
-	damaged := func(earlier bool) *sheetTable {
-		f, s := newForgetful(t), newSheetTable(t, fourSheets)
+	damaged := func() *sheetTable {
+		f := newForgetful(t)
+		s := newSheetTable(t, fourSheets)
 		must(t, f.Main().SetSchema(s.Schema()))
 		s.Store = f.Main()
 		s.want("a", 3, "")
-		if earlier {
-			s.forgetSheets()
-		}
 		flipBlock(t, s.Store, 0)
 		f.repaired()
 		s.Store = f.Main()
 		return s
 	}
-	for _, earlier := range []bool{false, true} {
-		s := damaged(earlier)
-		s.want("a", 3, "import "+s.List()[0].ID+": 3 rows added")
-	}
-	s := damaged(false)
+	s := damaged()
+	s.want("a", 3, "import "+s.List()[0].ID+": 3 rows added")
+	s = damaged()
 	s.want("all", 5, "5 rows added")
 	s.want("a", 5, "already")
 }
@@ -410,7 +249,7 @@ func TestSharedRowsGetTheirOwners(t *testing.T) {
 	owned.Columns = append(schema.Columns[:3:3], schemas.Column{Name: "id", Owner: true})
 	owned.Complete()
 	must(t, s.SetSchema(&owned))
-	s.want("all", 5, "2 rows added, 3 matched to stored rows without a customer, group or entity")
+	s.want("all", 5, "2 rows added, 3 replaced")
 	s.want("all", 5, "already")
 }
 

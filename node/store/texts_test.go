@@ -90,7 +90,7 @@ func TestTextsAreStoredCompactlyAndComeBack(t *testing.T) {
 		sealed, err := os.ReadFile(filepath.Join(dir, KeysFileName))
 		must(t, err)
 		plain, err := dataKey(t, dir).Sub("store").Sub("import keys").Open([]byte("keys"), sealed)
-		if err != nil || plain[0] != 4 {
+		if err != nil || plain[0] < 4 {
 			t.Errorf("older programs would open the store (%v)", err)
 		}
 	}

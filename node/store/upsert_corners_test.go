@@ -24,7 +24,7 @@ func TestHiddenRowWithoutATimeStartsANewLife(t *testing.T) {
 	f.add("a", "5@=1 5@=2 5@0=3")
 	f.keeping(10)
 	f.wantStored(f.run(11), "", 3, "most of the table")
-	wantImported(t, f.add("a", "5@=1 5@0=3"), 0, 1, 0, 0)
+	wantImported(t, f.add("a", "5@=1 5@0=3"), 0, 1, 0)
 	f.wantStored(f.run(7), "1", 0, "")
 }
 
@@ -47,22 +47,17 @@ func sameValues(a, b schemas.Row) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
 func TestCopiesKeepTheirKeyWhenTheFirstIsDeleted(t *testing.T) {
 	s := ordersStore(t)
 	first := importOrders(t, s, ordersFrom(0, 100), Source{}).Import
-	importOrders(t, s, ordersFrom(0, 110), Source{})
+	importOrders(t, s, ordersFrom(0, 110), Source{Exports: ExportsRows})
 	keyed := ordersSchema()
 	keyed.Columns[0].Key = true
 	must(t, s.SetSchema(keyed))
 	_, err := s.Append(t.Context(), strings.NewReader(ordersFrom(110, 111)), Source{}, "")
 	must(t, err)
-	got := importOrders(t, s, ordersFrom(0, 120), Source{})
-	if !strings.HasPrefix(got.Overlap, "100 ") {
-		t.Errorf("after a batch it says %q", got.Overlap)
-	}
 	_, err = s.Delete(first.ID)
 	must(t, err)
-	got = importOrders(t, s, ordersFrom(0, 130), Source{})
-	wantImported(t, got, 10, 0, 120, 0)
-	if got.Overlap != "" || len(ordersIn(t, s)) != 130 {
-		t.Errorf("it says %q", got.Overlap)
+	wantImported(t, importOrders(t, s, ordersFrom(0, 130), Source{}), 19, 0, 111)
+	if n := len(ordersIn(t, s)); n != 130 {
+		t.Errorf("%d orders", n)
 	}
 }
 

@@ -74,12 +74,10 @@ func importOrders(t testing.TB, s *Store, file string, src Source) Imported {
 	return got
 }
 
-func wantImported(t *testing.T, got Imported, added, replaced, unchanged, recognised int) {
+func wantImported(t *testing.T, got Imported, added, replaced, unchanged int) {
 	t.Helper()
-	if got.Added != added || got.Replaced != replaced || got.Unchanged != unchanged ||
-		got.Recognised != recognised {
-		t.Fatalf("%s; want %d added, %d replaced, %d unchanged and %d recognised", got, added,
-			replaced, unchanged, recognised)
+	if got.Added != added || got.Replaced != replaced || got.Unchanged != unchanged {
+		t.Fatalf("%s; want %d added, %d replaced and %d unchanged", got, added, replaced, unchanged)
 	}
 }
 
@@ -166,7 +164,7 @@ func TestKeyedTableIsAMap(t *testing.T) {
 				o.total = total
 				want[n] = o
 			}
-			wantImported(t, got, counts[0], counts[1], counts[2], 0)
+			wantImported(t, got, counts[0], counts[1], counts[2])
 		}
 		if got := ordersIn(t, s); !maps.Equal(got, want) {
 			t.Fatalf("day %d: %d orders, want %d, or other ones", day, len(got), len(want))
@@ -216,7 +214,7 @@ func TestFeedbackAndExportAreOneRow(t *testing.T) {
 		must(t, err)
 	}
 	onDay(s, 1)
-	wantImported(t, importOrders(t, s, ordersFrom(0, 4), Source{}), 2, 1, 1, 0)
+	wantImported(t, importOrders(t, s, ordersFrom(0, 4), Source{}), 2, 1, 1)
 	for _, paid := range []bool{false, true} {
 		if _, err := answer("late", 2, paid, false); !errors.Is(err, ErrAnswered) {
 			t.Errorf("feedback after the export: %v", err)
@@ -226,7 +224,7 @@ func TestFeedbackAndExportAreOneRow(t *testing.T) {
 	if err != nil || taken.Corrected != 1 || len(taken.Added[0]) != 0 || len(ordersIn(t, s)) != 4 {
 		t.Errorf("a correction: %+v, %v", taken, err)
 	}
-	wantImported(t, importOrders(t, s, ordersFrom(2, 3), Source{}), 0, 1, 0, 0)
+	wantImported(t, importOrders(t, s, ordersFrom(2, 3), Source{}), 0, 1, 0)
 	_, err = s.Delete(FeedbackID)
 	must(t, err)
 	if _, err := answer("again", 1, false, false); err != nil || ordersIn(t, s)[1].first != first {
@@ -254,7 +252,7 @@ func TestKeyKeepsItsFirstPeriodThroughErasureAndExpiry(t *testing.T) {
 	if got.Blocked != 1 || got.Expired != 1 || got.Added != 0 {
 		t.Errorf("the old export: %s", got)
 	}
-	wantImported(t, f.add("a", "77@1=1 5@1=2 5@1=3 5@1=6"), 3, 1, 0, 0)
+	wantImported(t, f.add("a", "77@1=1 5@1=2 5@1=3 5@1=6"), 3, 1, 0)
 	for n, o := range ordersIn(t, f.named("a")) {
 		if old := o.first == f.start.Unix(); old != (n < 6) {
 			t.Errorf("row %d was first seen at %d", n, o.first)
@@ -275,9 +273,9 @@ func TestKeyedImportSurvivesCrashesAndAFullDisk(t *testing.T) {
 		return err
 	}, func(s *Store, done bool) {
 		if done = done || len(s.List()) == 2; done {
-			wantImported(t, importOrders(t, s, file, Source{}), 0, 0, 2000, 0)
+			wantImported(t, importOrders(t, s, file, Source{}), 0, 0, 2000)
 		} else {
-			wantImported(t, importOrders(t, s, file, Source{}), 1000, 1000, 0, 0)
+			wantImported(t, importOrders(t, s, file, Source{}), 1000, 1000, 0)
 		}
 	})
 }

@@ -219,5 +219,8 @@ func (tx *Tx) DropImport(id string) {
 		}
 	}
 	tx.imports[id] = nil
+	if tx.base.state.Import(id) == nil { // it was only staged
+		delete(tx.imports, id)
+	}
 	tx.added = slices.DeleteFunc(tx.added, func(r *ImportRecord) bool { return r.ID == id })
 }

@@ -239,6 +239,9 @@ func (tx *Tx) Dropped() (places []uint64) {
 // HasWrites reports whether the transaction has changed a block or a value.
 func (tx *Tx) HasWrites() bool { return len(tx.written)+len(tx.values) > 0 }
 
+// IsEmpty reports whether a commit would change nothing.
+func (tx *Tx) IsEmpty() bool { return !tx.HasWrites() && len(tx.imports) == 0 && !tx.newSchema }
+
 // Read reads all rows of a block, including hidden rows. `place` is the block's sequence number.
 func (tx *Tx) Read(place uint64, into *Rows) error {
 	b := tx.Block(place)
@@ -329,6 +332,9 @@ func (tx *Tx) setBlock(place uint64, b *Block) {
 		tx.unstage(old.body)
 	}
 	tx.written[place] = b
+	if b == nil && tx.base.state.Block(place) == nil { // it was only staged
+		delete(tx.written, place)
+	}
 }
 
 // stage encrypts a plaintext as a new blob, and buffers the blob in memory until the next flush. If

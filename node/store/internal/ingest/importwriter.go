@@ -292,8 +292,10 @@ func (f *fileWriter) save(p *planner, r *engine.ImportRecord, done *Imported) er
 	if err := saveDialect(f.tx, read); err != nil {
 		return err
 	}
-	if err := f.tx.Commit(); err != nil {
-		return err
+	if !f.tx.IsEmpty() {
+		if err := f.tx.Commit(); err != nil {
+			return err
+		}
 	}
 	if r != nil {
 		done.Import = r.Import

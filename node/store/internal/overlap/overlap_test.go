@@ -19,9 +19,9 @@ func finder(t *testing.T, file []uint64, imports ...[]uint64) *Finder {
 	f := New(t.TempDir(), len(imports))
 	t.Cleanup(f.Close)
 	for side, rows := range append([][]uint64{file}, imports...) {
-		for i, value := range rows {
+		for _, value := range rows {
 			h := rand.NewPCG(value, 7)
-			if err := f.Add(side-1, Hash{h.Uint64(), h.Uint64()}, uint64(100*side+i)); err != nil {
+			if err := f.Add(side-1, Hash{h.Uint64(), h.Uint64()}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -71,17 +71,14 @@ func TestOverlapsAreDistinguishedFromChance(t *testing.T) {
 	}
 }
 
-func TestEachRowIsPairedOnce(t *testing.T) {
-	f := finder(t, []uint64{1, 2, 2, 3}, []uint64{3}, []uint64{2, 9}, []uint64{1, 2, 2})
-	var files, imported []uint64
-	left, err := f.Pairs([]bool{false, true, true}, func(a, b uint64) error {
-		files, imported = append(files, a), append(imported, b/100)
-		return nil
-	})
-	slices.Sort(files)
-	slices.Sort(imported)
-	if err != nil || left != 1 || !slices.Equal(files, []uint64{0, 1, 2}) ||
-		!slices.Equal(imported, []uint64{2, 3, 3}) {
-		t.Errorf("rows %v with rows of %v, and %d left: %v", files, imported, left, err)
+func TestAPartialOverlapOfCommonRowsIsAmbiguous(t *testing.T) {
+	for values, ambiguous := range map[uint64]bool{4: true, 1000: true, 30_000: true, 1 << 60: false} {
+		rows := draw(rand.New(rand.NewPCG(1, values)), 2000, values)
+		if v := judged(t, rows[500:1500], rows[:1000]); !v.Overlaps || v.Ambiguous != ambiguous {
+			t.Errorf("%d values, a sliding window: %+v", values, v)
+		}
+		if v := judged(t, rows, rows[:1000]); !v.Overlaps || v.Ambiguous {
+			t.Errorf("%d values, a cumulative export: %+v", values, v)
+		}
 	}
 }

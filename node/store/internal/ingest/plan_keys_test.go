@@ -67,12 +67,10 @@ func importOrders(t testing.TB, s *fixture, file string, src Source) Imported {
 	return got
 }
 
-func wantImported(t *testing.T, got Imported, added, replaced, unchanged, recognised int) {
+func wantImported(t *testing.T, got Imported, added, replaced, unchanged int) {
 	t.Helper()
-	if got.Added != added || got.Replaced != replaced || got.Unchanged != unchanged ||
-		got.Recognised != recognised {
-		t.Fatalf("%s; want %d added, %d replaced, %d unchanged and %d recognised", got, added,
-			replaced, unchanged, recognised)
+	if got.Added != added || got.Replaced != replaced || got.Unchanged != unchanged {
+		t.Fatalf("%s; want %d added, %d replaced and %d unchanged", got, added, replaced, unchanged)
 	}
 }
 
@@ -109,10 +107,10 @@ func onDay(s *fixture, day int) int64 {
 func TestOverlappingExportsAreOneExport(t *testing.T) {
 	tier.Long.Require(t)
 	daily, once := ordersTable(t, orderKey), ordersTable(t, orderKey)
-	wantImported(t, importOrders(t, daily, ordersFrom(0, 700), Source{}), 700, 0, 0, 0)
+	wantImported(t, importOrders(t, daily, ordersFrom(0, 700), Source{}), 700, 0, 0)
 	for day := 1; day < 30; day++ {
-		got := importOrders(t, daily, ordersFrom(100*day, 100*day+700), Source{})
-		wantImported(t, got, 100, 0, 600, 0)
+		got := importOrders(t, daily, ordersFrom(100*day, 100*day+700), Source{Exports: records.Rows})
+		wantImported(t, got, 100, 0, 600)
 	}
 	importOrders(t, once, ordersFrom(0, 3600), Source{})
 	for _, part := range engine.Parts() {
@@ -149,7 +147,7 @@ func TestRepeatedKeyIsRefused(t *testing.T) {
 	wider := ordersSchema(orderKey)
 	wider.Columns[2].Key = true // the total distinguishes the lines of an order
 	must(t, s.SetSchema(wider))
-	wantImported(t, importOrders(t, s, ordersFrom(3, 6)+"A4,c,4,77,0\n", Source{}), 2, 0, 2, 0)
+	wantImported(t, importOrders(t, s, ordersFrom(3, 6)+"A4,c,4,77,0\n", Source{}), 2, 0, 2)
 	nodetest.WantError(t, s.SetSchema(ordersSchema(orderKey)), "column total has key false")
 }
 
@@ -161,8 +159,8 @@ func TestRowsFromBeforeTheKeyAreRecognised(t *testing.T) {
 	want := ordersIn(t, s)
 	must(t, s.SetSchema(ordersSchema(orderKey, orderOwner)))
 	onDay(s, 1)
-	wantImported(t, importOrders(t, s, ordersFrom(1000, 1600), Source{}), 100, 0, 0, 500)
-	wantImported(t, importOrders(t, s, ordersFrom(0, 1600), Source{}), 0, 0, 600, 1000)
+	wantImported(t, importOrders(t, s, ordersFrom(1000, 1600), Source{}), 100, 500, 0)
+	wantImported(t, importOrders(t, s, ordersFrom(0, 1600), Source{}), 0, 1000, 600)
 	got := ordersIn(t, s)
 	maps.DeleteFunc(got, func(n int, _ storedOrder) bool { return n >= 1500 })
 	if !maps.Equal(got, want) {
@@ -179,15 +177,18 @@ func TestRowsFromBeforeTheKeyAreRecognised(t *testing.T) {
 	}
 }
 
-func TestCopiesFromBeforeTheKeyAreNamed(t *testing.T) {
+func TestDeletingOldImportsRemovesTheCopiesFromBeforeTheKey(t *testing.T) {
 	s := ordersTable(t)
 	importOrders(t, s, ordersFrom(0, 100), Source{})
-	importOrders(t, s, ordersFrom(0, 110), Source{})
+	importOrders(t, s, ordersFrom(0, 110), Source{Exports: records.Rows})
 	must(t, s.SetSchema(ordersSchema(orderKey)))
-	got := importOrders(t, s, ordersFrom(0, 120), Source{})
-	wantImported(t, got, 10, 0, 0, 110)
-	if !strings.HasPrefix(got.Overlap, "100 rows were stored more") {
-		t.Errorf("it says %q", got.Overlap)
+	wantImported(t, importOrders(t, s, ordersFrom(0, 120), Source{}), 10, 110, 0)
+	for _, old := range s.List()[:2] {
+		_, err := s.Delete(old.ID)
+		must(t, err)
+	}
+	if n := len(ordersIn(t, s)); n != 120 {
+		t.Errorf("%d orders", n)
 	}
 }
 
@@ -203,37 +204,40 @@ func coarseOrders(seed uint64, n int) string {
 func TestRowsThatAreEqualByChanceAllCount(t *testing.T) {
 	s := ordersTable(t)
 	importOrders(t, s, coarseOrders(1, 500), Source{})
-	importOrders(t, s, coarseOrders(2, 500), Source{Overlap: OverlapRefuse})
+	importOrders(t, s, coarseOrders(2, 500), Source{})
 	must(t, s.SetSchema(ordersSchema(orderKey)))
-	wantImported(t, importOrders(t, s, coarseOrders(3, 500), Source{}), 500, 0, 0, 0)
-	wantImported(t, importOrders(t, s, coarseOrders(2, 500), Source{}), 0, 0, 0, 500)
+	wantImported(t, importOrders(t, s, coarseOrders(3, 500), Source{}), 500, 0, 0)
+	wantImported(t, importOrders(t, s, coarseOrders(2, 500), Source{}), 0, 500, 0)
 }
 
-func TestOverlapWithoutKeyIsNamed(t *testing.T) {
-	s := ordersTable(t)
-	first := importOrders(t, s, ordersFrom(0, 300), Source{})
+func TestRepeatedRowsWithoutKeyOrTimeAreSkipped(t *testing.T) {
 	reversed := numbersFrom(0, 310)
 	slices.Reverse(reversed)
-	for file, equal := range map[string]int{ordersFrom(0, 310): 300, ordersFrom(250, 550): 50,
+	for file, equal := range map[string]int{ordersFrom(0, 310): 300, ordersFrom(250, 560): 50,
 		orderLines(reversed, func(n int) int { return n }): 300} {
-		_, err := s.Import(t.Context(), strings.NewReader(file), Source{Overlap: OverlapRefuse})
-		nodetest.WantError(t, err, first.Import.ID, fmt.Sprintf(": %d of its", equal), "key: true")
-		if !errors.Is(err, ErrOverlap) || len(s.List()) != 1 {
-			t.Fatalf("%v, and %d imports", err, len(s.List()))
-		}
+		s := ordersTable(t)
+		importOrders(t, s, ordersFrom(0, 300), Source{})
+		wantImported(t, importOrders(t, s, file, Source{}), 310-equal, 0, equal)
+		ordersIn(t, s)
 	}
-	if got := importOrders(t, s, ordersFrom(300, 600), Source{}); got.Overlap != "" {
-		t.Error(got.Overlap)
-	}
+	s := ordersTable(t)
+	importOrders(t, s, ordersFrom(0, 600), Source{})
 	must(t, s.SetSchema(ordersSchema(orderOwner)))
-	if got := importOrders(t, s, ordersFrom(500, 700), Source{}); got.Added != 100 ||
-		got.Named != 100 || got.Overlap != "" {
-		t.Errorf("%s: %q", got, got.Overlap)
+	wantImported(t, importOrders(t, s, ordersFrom(500, 700), Source{}), 100, 100, 0)
+	wantImported(t, importOrders(t, s, ordersFrom(600, 800), Source{}), 100, 0, 100)
+}
+
+// Skipping the equal rows of a sliding window would lose the new rows that equal older ones.
+func TestAPartialOverlapOfCommonRowsIsRefused(t *testing.T) {
+	lines := strings.SplitAfter(coarseOrders(1, 1500), "\n")
+	export := func(from, to int) string { return lines[0] + strings.Join(lines[1+from:1+to], "") }
+	s := ordersTable(t)
+	importOrders(t, s, export(0, 1000), Source{})
+	_, err := s.Import(t.Context(), strings.NewReader(export(500, 1500)), Source{})
+	if !errors.Is(err, ErrOverlap) {
+		t.Errorf("a sliding window: %v", err)
 	}
-	if got := importOrders(t, s, ordersFrom(600, 800), Source{}); got.Added != 200 ||
-		!strings.Contains(got.Overlap, "100 of its 200 rows") {
-		t.Errorf("%s: %q", got, got.Overlap)
-	}
+	wantImported(t, importOrders(t, s, export(0, 1500), Source{}), 500, 0, 1000)
 }
 
 func TestGatheredHistoriesAreNoChange(t *testing.T) {
@@ -249,7 +253,7 @@ func TestGatheredHistoriesAreNoChange(t *testing.T) {
 	const header = "customer,at,item\n"
 	importOrders(t, s, header+"ann,1,1\nann,2,2\n", Source{Part: engine.Train})
 	wantImported(t, importOrders(t, s, header+"ann,2,2\nann,2,3\n", Source{Part: engine.Train}), 1,
-		0, 1, 0)
+		0, 1)
 	rows, err := s.RowsAs(schema.WithoutKeys(), engine.Train)
 	if err != nil || len(rows) != 3 || !slices.Equal(rows[2][2:], schemas.Row{0, 1, 2, 3}) {
 		t.Errorf("%v, %v", rows, err)

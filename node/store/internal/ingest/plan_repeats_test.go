@@ -63,7 +63,7 @@ func gainColumn(t *testing.T, s *fixture, c schemas.Column) {
 }
 
 func importOnce(t *testing.T, s *fixture, file string) (Imported, error) {
-	return s.Import(t.Context(), strings.NewReader(file), Source{Name: "f", Overlap: OverlapRefuse})
+	return s.Import(t.Context(), strings.NewReader(file), Source{Name: "f"})
 }
 
 // columnOf returns a column's first value in each row.
@@ -91,7 +91,7 @@ func TestRowsAreRecognisedWithoutAColumn(t *testing.T) {
 			gainColumn(t, s, c)
 			got, err := importOnce(t, s, export(c.Name+",kind,n,y"))
 			kept := slices.EqualFunc(columnOf(t, s, "coupon"), before, records.SameValue)
-			if err != nil || got.Recognised+got.Named != 200 || !kept {
+			if err != nil || got.Replaced != 200 || !kept {
 				t.Errorf("%s, gained %v: %s, %v; coupons kept: %v", c.Name, gained, got, err, kept)
 			}
 		}
@@ -102,9 +102,9 @@ func TestAnAbsentColumnHidesNoOverlap(t *testing.T) {
 	for _, files := range [][2]string{{"kind,n,y,coupon", "n,y"}, {"n,y", "kind,n,y,coupon"}} {
 		s := growingTable(t, lateCoupon)
 		importCSV(t, s, engine.Train, export(files[0]))
-		_, err := importOnce(t, reopen(t, s), export(files[1]))
-		if !errors.Is(err, ErrOverlap) || !strings.Contains(err.Error(), "200 of its 200") {
-			t.Errorf("%q: %v", files, err)
+		got, err := importOnce(t, reopen(t, s), export(files[1]))
+		if err != nil || got.Added != 0 {
+			t.Errorf("%q: %s, %v", files, got, err)
 		}
 	}
 }
@@ -118,9 +118,8 @@ func TestGainedColumnsTellRowsApart(t *testing.T) {
 	for n := range 200 {
 		other += fmt.Sprintf("shoes,%d,1,%[1]d.5\n", n)
 	}
-	if _, err := importOnce(t, s, other); !errors.Is(err, ErrOverlap) ||
-		!strings.Contains(err.Error(), "100 of its 200") { // the orders that had no coupon
-		t.Errorf("with other coupons: %v", err)
+	if got, err := importOnce(t, s, other); err != nil || got.Replaced != 100 { // those without a coupon
+		t.Errorf("with other coupons: %s, %v", got, err)
 	}
 
 	s = growingTable(t)
@@ -179,7 +178,7 @@ func TestGuestsAreLeftOutOfALog(t *testing.T) {
 	}
 }
 
-func TestRowsOfFurtherKindsPairOnlyExactly(t *testing.T) {
+func TestRowsPairWhicheverColumnsTheyLack(t *testing.T) {
 	s := growingTable(t)
 	importCSV(t, s, engine.Train, "kind,n,y\nshoes,0.5,0\n")
 	for _, name := range strings.Split("abcde", "") {
@@ -200,7 +199,7 @@ func TestRowsOfFurtherKindsPairOnlyExactly(t *testing.T) {
 	importCSV(t, s, engine.Train, stored)
 	gainColumn(t, s, lateWho)
 	got, err := s.Import(t.Context(), strings.NewReader(file), Source{Name: "f"})
-	if err != nil || got.Named != 199 || got.Added != 1 {
+	if err != nil || got.Replaced != 199 || got.Added != 1 {
 		t.Errorf("%s, %v", got, err)
 	}
 }
