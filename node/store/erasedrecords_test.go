@@ -9,8 +9,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// orders creates a table like forgetful.table, whose column n is the key.
-func (f *forgetful) orders(name string) {
+// keyedTable creates a table like forgetful.table, whose column n is the key.
+func (f *forgetful) keyedTable(name string) {
 	f.t.Helper()
 	schema := f.schema(hashedOwner)
 	schema.Columns[schemas.ColumnIndex(schema, "n")].Key = true
@@ -22,7 +22,7 @@ func TestAnExportWithoutTheNameBringsNoErasedRowBack(t *testing.T) {
 	for _, keyed := range []bool{true, false} {
 		f := newForgetful(t)
 		if keyed {
-			f.orders("a")
+			f.keyedTable("a")
 		} else {
 			f.table("a", hashedOwner)
 		}
@@ -38,7 +38,7 @@ func TestAnExportWithoutTheNameBringsNoErasedRowBack(t *testing.T) {
 
 func TestAnOrderThatWasBlockedDoesNotReturnWithoutTheName(t *testing.T) {
 	f := newForgetful(t)
-	f.orders("a")
+	f.keyedTable("a")
 	f.erase("77")
 	f.add("a", "77@-3=1 5@-2=2")
 	f.add("a", "@-3=1 5@-2=2 @-1=3")
@@ -48,7 +48,7 @@ func TestAnOrderThatWasBlockedDoesNotReturnWithoutTheName(t *testing.T) {
 // The node lacked the customer's rows at the time of the erasure.
 func TestARestoreBlocksTheRecordsThatItSkips(t *testing.T) {
 	f := newForgetful(t)
-	f.orders("a")
+	f.keyedTable("a")
 	f.add("a", "77@-3=1 5@-2=2")
 	lock, unlock := nodetest.LockPair(t)
 	var backup bytes.Buffer
@@ -74,4 +74,21 @@ func TestAnImportedAddressIsErasedInAnyCase(t *testing.T) {
 	f.erase("ann@example.org")
 	add("anN@example.org,2026-03-02,3,1\nBob@example.org,2026-03-02,4,1\n")
 	f.want("a", "2 4")
+}
+
+// A guest's row is a gap only until a file with the owner column has repeated it.
+func TestTheSameFileShowsWhichOldRowsAreGuests(t *testing.T) {
+	file := strings.Replace(visits(0, 100, 1e7), "u3,", ",", 1)
+	f, _, _ := lateOwner(t, file)
+	lock, unlock := nodetest.LockPair(t)
+	var backup bytes.Buffer
+	f.ok(f.Backup(t.Context(), "", &backup, lock))
+	_, err := f.Drop("v")
+	f.ok(err)
+	_, err = f.Restore(t.Context(), "", &backup, unlock)
+	f.ok(err)
+	f.wantOwner("u7", 0, "rows")
+	_, err = f.named("v").Import(t.Context(), strings.NewReader(file), Source{Name: "v.csv"})
+	f.ok(err)
+	f.wantOwner("u7", 2, "")
 }

@@ -2,6 +2,7 @@ package forget
 
 import (
 	"iter"
+	"math"
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
@@ -145,11 +146,19 @@ func (g *Gate) BlocksSale(row schemas.Row, s *schemas.Schema) bool {
 			g.sales.sets = g.Current().markedSets()
 		}
 	}
-	if !g.sales.blocks(row, s) {
+	// Each request has its own gate, so an erased row would block every equal one. Only a time makes
+	// that a repeat of the erased row, and not another guest's purchase.
+	if len(g.sales.sets) == 0 || g.source == records.Loose && !hasTime(row, s) ||
+		!g.sales.blocks(row, s) {
 		return false
 	}
 	if !g.sales.layout.HasCustomer(row) { // Admit has counted the others
 		g.Blocked++
 	}
 	return true
+}
+
+func hasTime(row schemas.Row, s *schemas.Schema) bool {
+	times := TimesOf(s)
+	return len(times) > 0 && !math.IsNaN(row[times[0].from])
 }

@@ -50,9 +50,6 @@ type erasedSales struct {
 }
 
 func (e *erasedSales) blocks(row schemas.Row, s *schemas.Schema) bool {
-	if len(e.sets) == 0 {
-		return false
-	}
 	if s != e.schema {
 		e.schema = s
 		e.layout = records.NewLayout(s)

@@ -188,6 +188,9 @@ func (f *fileWriter) merge(
 	p.holder = staged.Order
 	if earlier := importOfFile(f.tx.Base(), staged.Digest, f.src); earlier != nil {
 		p.meetEarlier(earlier)
+		if err := f.tx.NoteRepeated(earlier.ID); err != nil {
+			return nil, err
+		}
 	}
 	blocked := f.gate.Blocked
 	if err := p.run(ctx); err != nil {

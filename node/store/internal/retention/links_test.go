@@ -251,6 +251,15 @@ func TestEachErasedSaleBlocksOneEqualRow(t *testing.T) {
 	s.wantAdmitted(sales, north, four, "/1/0/1")
 }
 
+func TestAnErasedSaleWithoutATimeBlocksNoRequest(t *testing.T) {
+	s := newShop(t)
+	sales := s.table("sales", asInput)
+	s.add(sales, north, "ann/1//1 ann/1/0/1")
+	s.erase("ann")
+	s.wantAdmitted(sales, north, "/1//1 /1/0/1", "")
+	s.wantAdmitted(sales, records.Loose, "/1//1 /1/0/1", "/1//1")
+}
+
 func TestAnImportBlocksTheFurtherRecordsOfAnErasedCustomer(t *testing.T) {
 	s := newShop(t)
 	orders := s.table("orders", asOrder)

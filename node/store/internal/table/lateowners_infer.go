@@ -12,7 +12,7 @@ import (
 // SettleLateOwners saves what inferLateOwners finds in a table from an earlier version of choir. An
 // erasure rewrites blocks and removes customers, which would change the evidence.
 func (pass *RowPass) SettleLateOwners() error {
-	if _, found, err := pass.readLateOwners(); found || err != nil || !pass.hasLooseFileRows() {
+	if _, found, err := pass.readLateOwners(); found || err != nil || len(pass.looseImports()) == 0 {
 		return err
 	}
 	late, err := pass.inferLateOwners()
@@ -26,31 +26,37 @@ func (pass *RowPass) SettleLateOwners() error {
 	return pass.Commit()
 }
 
-// hasLooseFileRows reports whether the table may have rows from an earlier version of choir that
-// inferLateOwners would examine.
-func (tx *Tx) hasLooseFileRows() bool {
+// looseImports returns the imports that may have rows from an earlier version of choir, which no file
+// has repeated. Feedback and posts are always loose, and count only if they have older columns.
+func (tx *Tx) looseImports() map[string]bool {
+	loose := map[string]bool{}
 	for _, b := range tx.Blocks() {
-		r := tx.Base().Import(b.ImportID)
+		if !isFile(tx.Base().Import(b.ImportID)) && b.ShapeID == tx.Shape().ID {
+			continue
+		}
 		for origin := range b.Origins() {
-			ofFile := !r.Feedback && !r.Open
-			if origin.Source() == records.Loose && (ofFile || b.ShapeID != tx.Shape().ID) {
-				return true
+			if origin.Source() == records.Loose {
+				loose[b.ImportID] = true
 			}
 		}
 	}
-	return false
+	return loose
 }
+
+func isFile(r *engine.ImportRecord) bool { return !r.Feedback && !r.Open }
 
 // inferLateOwners reconstructs lateOwners, which earlier versions did not record. A block that was
 // written without a column predates it. A block takes today's columns when it is rewritten, so the
 // table's first files also predate a column if they had another schema and have no value for it.
 func (pass *RowPass) inferLateOwners() (late lateOwners, err error) {
-	if !pass.hasLooseFileRows() {
+	loose := pass.looseImports()
+	if len(loose) == 0 {
 		return late, nil
 	}
 	s := pass.Schema()
 	digest := s.Digest()
 	filled := map[string]bool{} // the columns that have had a value so far
+	before := 0                 // number of imports up to the last one that lacks a column
 	for n, r := range pass.Base().Imports {
 		blocks := slices.DeleteFunc(pass.Blocks(), func(b *engine.Block) bool { return b.ImportID != r.ID })
 		var lacking []string
@@ -62,7 +68,7 @@ func (pass *RowPass) inferLateOwners() (late lateOwners, err error) {
 			stored, err := pass.StoredColumns(b)
 			absent := visitorColumnsLacking(s, func(name string) bool { return stored[name] })
 			lacking = append(lacking, absent...)
-			for i := 0; i < rows.Len() && (absent != nil || !r.Feedback && !r.Open); i++ {
+			for i := 0; i < rows.Len() && (absent != nil || isFile(r)); i++ {
 				last = max(last, rows.Meta[i].Arrived)
 			}
 			return err
@@ -70,7 +76,7 @@ func (pass *RowPass) inferLateOwners() (late lateOwners, err error) {
 		if err != nil {
 			return late, err
 		}
-		if len(blocks) > 0 && !r.Feedback && !r.Open && r.Schema != hex.EncodeToString(digest[:]) {
+		if len(blocks) > 0 && isFile(r) && r.Schema != hex.EncodeToString(digest[:]) {
 			lacking = append(lacking,
 				visitorColumnsLacking(s, func(name string) bool { return filled[name] })...)
 		}
@@ -79,8 +85,11 @@ func (pass *RowPass) inferLateOwners() (late lateOwners, err error) {
 		}
 		late.Columns = slices.Compact(slices.Sorted(slices.Values(append(lacking, late.Columns...))))
 		late.Until = max(late.Until, last)
-		for _, earlier := range pass.Base().Imports[len(late.Imports) : n+1] {
-			late.Imports = append(late.Imports, earlier.ID)
+		before = n + 1
+	}
+	for _, r := range pass.Base().Imports[:before] {
+		if loose[r.ID] || !isFile(r) {
+			late.Imports = append(late.Imports, r.ID)
 		}
 	}
 	return late, nil
