@@ -5,6 +5,7 @@ import (
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/scoring"
 )
 
 // A parsed row holds only the hash of a customer's e-mail address as it was written. An erasure
@@ -22,6 +23,18 @@ func emailAliases(s *schemas.Schema, in inputs, columns []schemas.Values, rows i
 		for n := 0; i >= 0 && n < rows; n++ {
 			id, _ := valueAt(&columns[i], n, true).(string)
 			if alias, ok := records.EmailAlias(id); ok {
+				all = append(all, rawInput{Row: n, Alias: alias})
+			}
+		}
+	}
+	return all
+}
+
+// fileAliases is emailAliases for a batch of a file.
+func fileAliases(table *schemas.Schema, ids scoring.Identifiers, rows int) (all []rawInput) {
+	for _, c := range table.Columns {
+		for n := 0; c.Owner && n < min(rows, len(ids[c.Name])); n++ {
+			if alias, ok := records.EmailAlias(ids[c.Name][n]); ok {
 				all = append(all, rawInput{Row: n, Alias: alias})
 			}
 		}

@@ -119,7 +119,7 @@ func (f TableFlag) setSchema(
 		schema.ReplaceGroups = held.ReplaceGroups // has no effect, so it must not change the digest
 	}
 	schema = zoneFor(t.Err, all, name, schema)
-	if err := sendSchema(ctx, t.Err, h, schema); errors.Is(err, store.ErrWhichTable) {
+	if err := sendSchema(ctx, t.Err, h, schema, logged); errors.Is(err, store.ErrWhichTable) {
 		return h, usererr.WithHint(err, fmt.Sprintf(
 			"to add rows to the existing table, select it with --table; to create a new table, use "+
 				"--table %s", schema.Name))
