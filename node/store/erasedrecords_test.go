@@ -92,3 +92,12 @@ func TestTheSameFileShowsWhichOldRowsAreGuests(t *testing.T) {
 	f.ok(err)
 	f.wantOwner("u7", 2, "")
 }
+
+func TestDeletingTheOldImportClosesTheGap(t *testing.T) {
+	file := strings.Replace(visits(0, 100, 1e7), "u3,", ",", 1)
+	f, s, add := lateOwner(t, file)
+	_, err := s.Delete(f.owner("u7").Tables[0].OwnerlessImports[0])
+	f.ok(err)
+	add(file)
+	f.wantOwner("u7", 2, "")
+}

@@ -188,7 +188,7 @@ func (f *fileWriter) merge(
 	p.holder = staged.Order
 	if earlier := importOfFile(f.tx.Base(), staged.Digest, f.src); earlier != nil {
 		p.meetEarlier(earlier)
-		if err := f.tx.NoteRepeated(earlier.ID); err != nil {
+		if err := f.tx.NoteRepeated(earlier); err != nil {
 			return nil, err
 		}
 	}

@@ -19,7 +19,8 @@ const lateOwnersName = "late-owners"
 // lateOwners records that owner or session columns were added to a table that had rows.
 type lateOwners struct {
 	Columns []string `json:"columns"`
-	Imports []string `json:"imports"` // ids of the imports that no file has repeated since
+	// Imports has the ImportRecord.Order of the earlier imports whose files were not read again.
+	Imports []uint64 `json:"imports"`
 	// Until is the last arrival time without the columns. Feedback and posts go on in their imports.
 	Until int64 `json:"until"`
 }
@@ -37,23 +38,22 @@ func (tx *Tx) readLateOwners() (late lateOwners, found bool, err error) {
 // noteLateOwners runs before a commit, and records the imports that predate a new owner column.
 func (tx *Tx) noteLateOwners() error {
 	base := tx.Base()
-	if tx.restore || len(base.Imports) == 0 || base.Shape.ID == tx.Shape().ID {
+	if tx.restore || base.Schema == nil {
 		return nil
 	}
 	added := visitorColumnsLacking(tx.Schema(), func(name string) bool {
 		_, has := base.Shape.Columns[name]
 		return has
 	})
-	if added == nil {
-		return nil
+	if added == nil || len(base.Imports) == 0 {
+		// A new import may take the number of a deleted one.
+		return tx.dropLateImports(
+			func(order uint64) bool { return tx.gated && order >= base.NextOrder() })
 	}
-	late, _, err := tx.readLateOwners()
-	if err != nil {
-		return err
-	}
+	late, _, _ := tx.readLateOwners() // a damaged value is replaced
 	late = lateOwners{Columns: append(late.Columns, added...), Until: tx.Now().Unix()}
 	for _, r := range base.Imports {
-		late.Imports = append(late.Imports, r.ID)
+		late.Imports = append(late.Imports, r.Order)
 	}
 	return tx.PutJSON(lateOwnersName, late)
 }
@@ -68,13 +68,16 @@ func visitorColumnsLacking(s *schemas.Schema, has func(name string) bool) (names
 }
 
 // NoteRepeated records that the file of an import was read again, with today's columns.
-func (tx *Tx) NoteRepeated(id string) error {
-	late, _, err := tx.readLateOwners()
-	i := slices.Index(late.Imports, id)
-	if err != nil || i < 0 {
-		return err
+func (tx *Tx) NoteRepeated(r *engine.ImportRecord) error {
+	return tx.dropLateImports(func(order uint64) bool { return order == r.Order })
+}
+
+func (tx *Tx) dropLateImports(drop func(order uint64) bool) error {
+	late, _, _ := tx.readLateOwners() // damage must not stop a commit, and a search reports it
+	if !slices.ContainsFunc(late.Imports, drop) {
+		return nil
 	}
-	late.Imports = slices.Delete(late.Imports, i, i+1)
+	late.Imports = slices.DeleteFunc(late.Imports, drop)
 	return tx.PutJSON(lateOwnersName, late)
 }
 
@@ -98,7 +101,7 @@ func (pass *RowPass) PredatesOwners() (func(*engine.Block, schemas.Row, *engine.
 	later := map[uint64]bool{} // by ImportRecord.Order
 	for _, r := range pass.Base().Imports {
 		orders[r.ID] = r.Order
-		later[r.Order] = !slices.Contains(late.Imports, r.ID)
+		later[r.Order] = !slices.Contains(late.Imports, r.Order)
 	}
 	return func(b *engine.Block, row schemas.Row, m *engine.Meta) bool {
 		own := orders[b.ImportID]

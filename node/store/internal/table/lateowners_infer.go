@@ -89,7 +89,7 @@ func (pass *RowPass) inferLateOwners() (late lateOwners, err error) {
 	}
 	for _, r := range pass.Base().Imports[:before] {
 		if loose[r.ID] || !isFile(r) {
-			late.Imports = append(late.Imports, r.ID)
+			late.Imports = append(late.Imports, r.Order)
 		}
 	}
 	return late, nil
