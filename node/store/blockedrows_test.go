@@ -151,7 +151,7 @@ func TestBlockedRowsNeverTakeTheRowsOfGuests(t *testing.T) {
 		f.importText(s, orders(0, 1000))
 		f.erase("u7")
 		f.ok(s.SetSchema(townOrdersSchema(t, "owner")))
-		for i, file := range []string{orders(0, 1000), orders(0, 1000), orders(500, 1020)} {
+		for i, file := range []string{orders(0, 1000), orders(0, 1000), orders(0, 1020)} {
 			want := 0
 			if i == 0 {
 				want = late

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
@@ -30,7 +31,7 @@ func TestConcurrentUse(t *testing.T) {
 			for k := range 4 {
 				csv := nodetest.CSV(size + 100*k + 1)
 				done, err := s.Import(t.Context(), strings.NewReader(csv),
-					Source{Name: "a.csv", Part: Train})
+					Source{Name: "a.csv", Part: Train, Exports: ExportsRows, CSV: readers.CSV{AsIs: true}})
 				if err != nil {
 					t.Error(err)
 				}

@@ -26,7 +26,7 @@ func timedSchema(t *testing.T, zone string) *schemas.Schema {
 func importOrder(t *testing.T, s *Store, how readers.CSV, row string) (string, error) {
 	t.Helper()
 	got, err := s.Import(t.Context(), strings.NewReader("at;price;back\n"+row+"\n"),
-		Source{Name: "day.csv", Part: Train, CSV: how})
+		Source{Name: "day.csv", Part: Train, CSV: how, Exports: ExportsOrders})
 	return strings.Join(got.Skipped.Notes, "\n"), err
 }
 

@@ -123,7 +123,7 @@ func (f *forgetful) csv(rows string) string {
 func (f *forgetful) add(table, rows string) Imported {
 	f.t.Helper()
 	got, err := f.named(table).Import(f.t.Context(), strings.NewReader(f.csv(rows)),
-		Source{Name: "rows.csv", Part: Train})
+		Source{Name: "rows.csv", Part: Train, Exports: ExportsOrders})
 	f.ok(err)
 	return got
 }

@@ -172,9 +172,9 @@ func TestReplacedRowAgesAgain(t *testing.T) {
 	f.add("a", "5@0=1 6@0=2")
 	f.keeping(90)
 	f.run(80)
-	f.add("a", "5@80=3")
+	f.add("a", "5@80=1")
 	f.run(11)
-	f.want("a", "3")
+	f.want("a", "1")
 	f.run(80) // all rows of the table expire, so they are only hidden
 	got, err := f.named("a").Append(t.Context(), strings.NewReader(f.csv("5@170=4")), Source{}, "")
 	f.want("a", "4")

@@ -54,7 +54,7 @@ func wantGrown(t *testing.T, s *Store, want string) {
 func bothWays(t *testing.T, test func(*testing.T, func(*Store, io.Reader) (string, error))) {
 	t.Run("file", func(t *testing.T) {
 		test(t, func(s *Store, r io.Reader) (string, error) {
-			got, err := s.Import(t.Context(), r, Source{Name: "f"})
+			got, err := s.Import(t.Context(), r, Source{Name: "f", Exports: ExportsRows})
 			return fmt.Sprint(got.Added, got.Replaced, got.Unchanged, got.Skipped.NoOutcome,
 				got.Grown), err
 		})

@@ -68,14 +68,14 @@ func TestSameFileAgainIsLeftAlone(t *testing.T) {
 	wantNothing(t, s, 1)
 	other, err := s.Import(t.Context(), strings.NewReader(csv+"\n"),
 		Source{Name: "a.csv", Part: Train})
-	if err != nil || other.Added != 40 { // a file with different bytes is a new file
+	if err != nil || other.Already || other.Unchanged != 40 { // other bytes make another file
 		t.Errorf("%+v, %v", other, err)
 	}
 	sum := sha256.Sum256([]byte(csv))
 	schema := s.Schema().Digest()
 	want := Import{ID: first.Import.ID, File: "a.csv", Digest: hex.EncodeToString(sum[:]),
 		Schema: hex.EncodeToString(schema[:]),
-		Time:   at, Rows: 40, Train: 40}
+		Time:   at, Rows: 40, Train: 40, Shared: 40}
 	s = reopen(t, s)
 	if list := s.List(); len(list) != 2 || list[0] != want {
 		t.Errorf("the list is %+v, want %+v first", list, want)

@@ -39,7 +39,8 @@ func TestTheImportLogSeesEachWayIn(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	file := func(ctx context.Context, text string) func() {
-		return func() { _, _ = s.Import(ctx, strings.NewReader(text), Source{Name: "a.csv"}) }
+		src := Source{Name: "a.csv", Exports: ExportsRows}
+		return func() { _, _ = s.Import(ctx, strings.NewReader(text), src) }
 	}
 	rows := func(text string) func() { return file(t.Context(), f.csv(text)) }
 	batch := func(text string) func() {
@@ -52,8 +53,8 @@ func TestTheImportLogSeesEachWayIn(t *testing.T) {
 	}{
 		{"a file", rows("1@0=1 2@0=2"), "file 0, rows 0"},
 		{"the same", rows("1@0=1 2@0=2"), "file 0, rows 0, imported before 1"},
-		{"it only replaces", rows("1@0=3"), "file 2, rows 2"},
-		{"that one again", rows("1@0=3"), "file 2, rows 2, imported before 3"},
+		{"it only replaces", rows("1@0=3 2@0=2"), "file 2, rows 2"},
+		{"that one again", rows("1@0=3 2@0=2"), "file 2, rows 2, imported before 3"},
 		{"no rows", rows(""), "file 4, rows 4"},
 		{"no rows again", rows(""), "file 5, rows 5"},
 		{"a bad batch", batch("3@0=x"), "file 5, rows 5"},

@@ -56,7 +56,7 @@ func (r *returns) file(rows string) *strings.Reader {
 func (r *returns) export(day int, rows string) Imported {
 	r.t.Helper()
 	r.now = r.day(day)
-	src := Source{Name: "orders.csv", Part: Train}
+	src := Source{Name: "orders.csv", Part: Train, Exports: ExportsOrders}
 	src.CSV.AsIs = true
 	got, err := r.s.Import(r.t.Context(), r.file(rows), src)
 	r.ok(err)
@@ -145,17 +145,18 @@ func TestAnOlderExportKeepsMatureLabels(t *testing.T) {
 	const older, newer = "1@0=0 2@0= 3@0=0", "1@0=0 2@0=1 3@0=1 4@35=0"
 	r.export(2, older)
 	r.export(35, newer)
-	// The outdated label of order 3 replaces the stored one, as in any table, but does not count.
 	r.export(36, older)
+	r.wantRows("1=0 2=1 3=1", "1=0 2=1 3=1", 1)
+	// Among changes, the outdated label of order 3 replaces the stored one, but does not count.
+	r.export(36, "2@0= 1@0=0 3@0=0")
 	r.wantRows("1=0 2=1", "1=0 2=1 3=0", 2)
-	r.export(37, newer)
+	r.export(37, "4@35=0 1@0=0 2@0=1 3@0=1")
 	r.wantRows("1=0 2=1 3=1", "1=0 2=1 3=1", 1)
 }
 
-func TestRowsWithoutAKeyNeedADeclaration(t *testing.T) {
+func TestADeclarationMaturesRowsThatNoExportRepeats(t *testing.T) {
 	r := newReturns(t, "30d", "")
-	got := r.export(40, "1@0=0 2@35=1")
-	r.wantWarning(got.Skipped.Warnings, "1 row may never mature: the table has no key")
+	r.export(40, "1@0=0 2@35=1")
 	r.wantRows("1=0", "1=0", 1)
 	r.now = r.day(70)
 	_, err := r.s.Complete(t.Context(), r.now)
@@ -303,13 +304,13 @@ func TestWarningsOfAnUnchangedTableAreCachedButFollowTheClock(t *testing.T) {
 	r.wantWarning(r.s.RowWarnings(), "19 rows past the label delay")
 }
 
-func TestAnExportWithoutALabelStillCorrectsTheRow(t *testing.T) {
+func TestARowWithoutALabelStillCorrectsTheStoredOne(t *testing.T) {
 	r := newReturns(t, "30d", keyedID)
 	r.export(40, "1@0=1 2@20=0 3@40=0")
 	r.now = r.day(60)
 	text := fmt.Sprintf("id,at,who,y\n1,%s,7,\n2,%s,8,\n3,%s,3,\n", r.day(0).Format(time.RFC3339),
 		r.day(20).Format(time.RFC3339), r.day(40).Format(time.RFC3339))
-	got, err := r.s.Import(t.Context(), strings.NewReader(text), Source{Name: "open.csv"})
+	got, err := r.s.Append(t.Context(), strings.NewReader(text), Source{}, "")
 	if err != nil || got.Replaced != 2 || got.Unchanged != 1 {
 		t.Errorf("%+v, %v", got, err)
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
@@ -357,7 +358,7 @@ func TestRepairOfALostDirectory(t *testing.T) {
 		f := newForgetful(t)
 		s := f.orders(orderKey)
 		importOrders(t, s, ordersFrom(10, 10+2*engine.MaxBlockRows), Source{})
-		importOrders(t, s, ordersFrom(0, 5), Source{})
+		importOrders(t, s, ordersFrom(0, 5), Source{CSV: readers.CSV{AsIs: true}})
 		must(t, errors.Join(sendOrder(t, s, 6, 1), sendOrder(t, s, 7, 1)))
 		before, st := ordersIn(t, s), s.db().State()
 		must(t, s.db().CorruptEntry(st.Blocks[0]))

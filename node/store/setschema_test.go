@@ -121,7 +121,7 @@ func TestTableGainsAnOptionalColumn(t *testing.T) {
 		before, after []string
 		rows          int
 	}{
-		"keyless":       {nil, nil, 400},
+		"keyless":       {nil, nil, 200},
 		"keyed":         {withKey, withKey, 200},
 		"with a key":    {nil, withKey, 200},
 		"with an owner": {nil, withOwner, 200},

@@ -6,14 +6,12 @@ import (
 	"compress/gzip"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
@@ -68,9 +66,9 @@ var fourSheets = []sheet{
 // sheetTable is a table into which one workbook is imported.
 type sheetTable struct {
 	*Store
-	t       *testing.T
-	book    []byte
-	src     Source
+	t    *testing.T
+	book []byte
+	src  Source
 }
 
 func newSheetTable(t *testing.T, sheets []sheet, keys ...string) *sheetTable {

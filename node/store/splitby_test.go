@@ -79,7 +79,7 @@ func TestAGroupKeepsTheSplitOfItsFirstDay(t *testing.T) {
 	for _, line := range []string{"", keyedID} {
 		s := daysStore(t, splitByDay, line, orderGroup)
 		importOrders(t, s, marchLines(0, 0), Source{Part: Held})
-		importOrders(t, s, marchLines(1, 0), Source{})
+		importOrders(t, s, marchLines(1, 0), Source{Exports: ExportsRows})
 		if n, _ := s.Count(Held); n != 40 {
 			t.Errorf("%d rows of stored groups are test rows, want 40", n)
 		}

@@ -20,6 +20,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
@@ -61,7 +62,8 @@ func toyStore(t testing.TB, dir string, n int) *Store {
 
 func importCSV(t testing.TB, s *Store, part Part, csv string) {
 	t.Helper()
-	if _, err := importAs(t, s, part, csv, "good.csv"); err != nil {
+	src := Source{Name: "good.csv", Part: part, Exports: ExportsRows, CSV: readers.CSV{AsIs: true}}
+	if _, err := s.Import(t.Context(), strings.NewReader(csv), src); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -69,7 +71,8 @@ func importCSV(t testing.TB, s *Store, part Part, csv string) {
 // importAs imports a file into one split and returns the number of new rows.
 func importAs(t testing.TB, s *Store, part Part, csv, name string) (int, error) {
 	t.Helper()
-	done, err := s.Import(t.Context(), strings.NewReader(csv), Source{Name: name, Part: part})
+	done, err := s.Import(t.Context(), strings.NewReader(csv),
+		Source{Name: name, Part: part, Exports: ExportsRows})
 	return done.Added, err
 }
 

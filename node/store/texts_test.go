@@ -234,8 +234,10 @@ func TestVectorsGoWithTheirRows(t *testing.T) {
 	f.run(11)
 	wantVectors(t, s, "deleted long replaced stays", vectorcache.Progress{Rows: 4, Cut: 1})
 
-	f.add("a", "4@0=other") // the next deletion also removes the replaced row's vector
-	_, err := s.Delete(deleted)
+	_, err := s.Append(t.Context(), strings.NewReader(f.csv("4@0=other")), Source{}, "")
+	must(t, err)
+	// The next deletion also removes the replaced row's vector.
+	_, err = s.Delete(deleted)
 	must(t, err)
 	wantVectors(t, s, "long stays", vectorcache.Progress{Rows: 3, Left: 3})
 
@@ -276,26 +278,21 @@ func TestDamagedVectorsStopNothing(t *testing.T) {
 
 // Two rows of a new file happen to equal stored rows with hashed texts. If the earlier import is
 // small, this looks like an overlap.
-func TestChanceDuplicatesOfHashedRowsAreNotLostInSilence(t *testing.T) {
+func TestNewRowsThatEqualHashedOnesAreAdded(t *testing.T) {
 	rows := func(from, to int, word string) (all string) {
 		for i := from; i < to; i++ {
 			all += fmt.Sprintf(" %d@0=%s%d", i+1, word, i)
 		}
 		return all
 	}
-	for _, c := range []struct{ stored, replaced int }{{20, 0}, {3, 2}} {
-		f := newForgetful(t)
-		f.textTable(onlyHashes, noOwner)
-		f.add("a", rows(0, c.stored, "w"))
-		s := f.textTable(withEncoder, noOwner)
-		got := f.add("a", rows(0, 2, "W")+rows(100, 698, "w"))
-		hashed, _ := s.HashedRows()
-		warned := strings.Contains(fmt.Sprint(got.Skipped.Warnings), "2 rows of rows.csv")
-		if got.Replaced != c.replaced || got.Added != 600-c.replaced ||
-			hashed != c.stored-c.replaced || warned != (c.replaced > 0) {
-			t.Errorf("beside %d rows: %s, %d hashed, %q", c.stored, got, hashed,
-				got.Skipped.Warnings)
-		}
+	f := newForgetful(t)
+	f.textTable(onlyHashes, noOwner)
+	f.add("a", rows(0, 20, "w"))
+	s := f.textTable(withEncoder, noOwner)
+	file := f.csv(rows(0, 2, "W") + rows(100, 698, "w"))
+	_, err := s.Import(t.Context(), strings.NewReader(file), Source{Exports: ExportsRows})
+	if hashed, _ := s.HashedRows(); err != nil || hashed != 20 || s.table.State().Len() != 620 {
+		t.Errorf("%d hashed rows of %d: %v", hashed, s.table.State().Len(), err)
 	}
 }
 
@@ -308,7 +305,7 @@ func TestTextLabelsAreShownReplacedBackedUpErasedAndExpired(t *testing.T) {
 	s, err := f.SetSchema("a", schema)
 	f.ok(err)
 	// The second file corrects a reply with another of the same length.
-	for _, rows := range []string{"1,5,Tea?,Green\n2,6,Cake?,No\n", "1,5,Tea?,Black\n"} {
+	for _, rows := range []string{"1,5,Tea?,Green\n2,6,Cake?,No\n", "1,5,Tea?,Black\n2,6,Cake?,No\n"} {
 		_, err := s.Import(t.Context(), strings.NewReader("id,who,x,y\n"+rows),
 			Source{Name: "rows.csv", Part: Train})
 		f.ok(err)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -69,6 +70,9 @@ func ordersFrom(from, to int) string {
 func importOrders(t testing.TB, s *Store, file string, src Source) Imported {
 	t.Helper()
 	src.Name = "orders.csv"
+	if s.Schema().Keyed() {
+		src.Exports = cmp.Or(src.Exports, ExportsRows)
+	}
 	got, err := s.Import(t.Context(), strings.NewReader(file), src)
 	must(t, err)
 	return got
@@ -116,7 +120,7 @@ func onDay(s *Store, day int) int64 {
 func TestKeyedTableIsAMap(t *testing.T) {
 	tier.Long.Require(t)
 	chance, s := rand.New(rand.NewPCG(4, 2)), ordersStore(t, orderKey)
-	want, first, from := map[int]storedOrder{}, map[int]int64{}, map[int]string{}
+	want, first, from := map[int]storedOrder{}, map[int]int64{}, map[int][]string{}
 	behind := false // true if no new key has arrived since the last restore
 	for day := range 40 {
 		now := onDay(s, day)
@@ -129,15 +133,19 @@ func TestKeyedTableIsAMap(t *testing.T) {
 			s, behind = openTestStore(t, t.TempDir()), true
 			restored, err := s.Restore(t.Context(), bytes.NewReader(file), unlock, 0, nil)
 			must(t, err)
-			for n, id := range from {
-				from[n] = restored[slices.IndexFunc(list,
-					func(i Import) bool { return i.ID == id })].ID
+			for _, ids := range from {
+				for k, id := range ids {
+					ids[k] = restored[slices.IndexFunc(list, func(i Import) bool { return i.ID == id })].ID
+				}
 			}
 		case draw < 4 && len(s.List()) > 0:
 			gone, err := s.Delete(s.List()[chance.IntN(len(s.List()))].ID)
 			must(t, err)
-			maps.DeleteFunc(want, func(n int, _ storedOrder) bool { return from[n] == gone.ID })
-			maps.DeleteFunc(from, func(_ int, id string) bool { return id == gone.ID })
+			for n := range want {
+				if from[n] = slices.DeleteFunc(from[n], func(id string) bool { return id == gone.ID }); len(from[n]) == 0 {
+					delete(want, n)
+				}
+			}
 		default:
 			numbers := chance.Perm(4000)[:1+chance.IntN(1500)]
 			total, part := chance.IntN(2), Parts()[chance.IntN(3)]
@@ -155,11 +163,14 @@ func TestKeyedTableIsAMap(t *testing.T) {
 					if first[n] == 0 {
 						first[n] = now
 					}
-					o, from[n] = storedOrder{part: part, first: first[n]}, id
+					o = storedOrder{part: part, first: first[n]}
 				case o.total != total:
 					counts[1]++
 				default:
 					counts[2]++
+				}
+				if !has || draw <= 7 { // a batch contains only the rows that it adds
+					from[n] = append(from[n], id)
 				}
 				o.total = total
 				want[n] = o
@@ -225,8 +236,10 @@ func TestFeedbackAndExportAreOneRow(t *testing.T) {
 		t.Errorf("a correction: %+v, %v", taken, err)
 	}
 	wantImported(t, importOrders(t, s, ordersFrom(2, 3), Source{}), 0, 1, 0)
-	_, err = s.Delete(FeedbackID)
-	must(t, err)
+	for _, r := range s.List() {
+		_, err = s.Delete(r.ID)
+		must(t, err)
+	}
 	if _, err := answer("again", 1, false, false); err != nil || ordersIn(t, s)[1].first != first {
 		t.Errorf("after a deletion: %+v, want first seen at %d: %v", ordersIn(t, s), first, err)
 	}

@@ -40,7 +40,7 @@ func (f *till) file(rows int, who, unit string, factor float64) string {
 }
 
 func (f *till) take(file string, asIs bool) (Imported, error) {
-	src := Source{Name: "day.csv"}
+	src := Source{Name: "day.csv", Exports: ExportsRows}
 	src.CSV.AsIs = asIs
 	return f.named("t").Import(f.t.Context(), strings.NewReader(file), src)
 }
@@ -89,7 +89,7 @@ func TestJumpStopsAFileUntilItIsConfirmed(t *testing.T) {
 }
 
 func TestDayWithOnlyItsTotalIsNoError(t *testing.T) {
-	src := Source{Name: "day.csv"}
+	src := Source{Name: "day.csv", Exports: ExportsRows}
 	src.CSV.SkipBad = 1
 	done, err := newTill(t, true).named("t").Import(t.Context(),
 		strings.NewReader("who,items,amount\nTotal,0,0.00\n"), src)
@@ -125,30 +125,13 @@ func TestUnitsAndDigitsAreRemembered(t *testing.T) {
 	}
 }
 
-func TestTableWithoutGrowthShowsItsWarnings(t *testing.T) {
+func TestATableWithoutGrowthIsValidatedToo(t *testing.T) {
 	f := newTill(t, false)
 	f.passes(f.file(100, "a", "", 1), false)
-	var cents string
-	for range 2 { // a file with a warning does not become the baseline for the next
-		cents = f.file(100, "a", "", 100)
-		done, err := f.take(cents, false)
-		if err != nil || done.Added != 100 ||
-			!strings.HasPrefix(fmt.Sprint(done.Skipped.Warnings), "["+hundredfold) {
-			t.Fatalf("%+v, %v", done, err)
-		}
-	}
-	f.restart()
-	if strings.Count(f.shown(), hundredfold) != 2 {
-		t.Errorf("shown: %s", f.shown())
-	}
-	if done := f.passes(cents, true); !done.Already || strings.Count(f.shown(), hundredfold) != 1 {
-		t.Errorf("confirmed: %+v; shown: %s", done, f.shown())
-	}
+	cents := f.file(100, "a", "", 100)
+	f.refuses(cents, hundredfold)
+	f.passes(cents, true)
 	f.passes(f.file(100, "a", "", 100), false)
-	f.now = f.now.Add(7 * oneDay)
-	if f.shown() != "" {
-		t.Errorf("a week later: %s", f.shown())
-	}
 }
 
 func TestSingleRowsAreValidated(t *testing.T) {

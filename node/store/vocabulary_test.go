@@ -184,7 +184,7 @@ func TestHistoriesKeepTheirIDs(t *testing.T) {
 		got += fmt.Sprint(row[1:])
 		return nil
 	}))
-	if want := "[a b - c mine d] 6[4 0][1 4][5 0][6 5]"; got != want {
+	if want := "[a b - c mine d] 6[4 0][1 0][5 0][6 5]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

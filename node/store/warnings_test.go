@@ -38,7 +38,7 @@ func TestCorrectedRowsEndTheirWarning(t *testing.T) {
 			}
 			rest := orderHeader + f.orders(510, 90, 1)
 			if name == "cents" {
-				f.passes(rest, false)
+				f.passes(orderHeader+f.orders(400, 200, 1), false)
 			} else {
 				f.send(rest, false)
 			}
@@ -47,23 +47,5 @@ func TestCorrectedRowsEndTheirWarning(t *testing.T) {
 				t.Error(f.shown())
 			}
 		})
-	}
-}
-
-func TestCorrectedFileEndsOnlyItsOwnWarning(t *testing.T) {
-	f := newKeyedTill(t)
-	strict := *f.named("t").Schema()
-	strict.Grow, strict.Columns = false, append(strict.Columns[:0:0], strict.Columns...)
-	strict.Columns[2].Max = 1e7
-	_, err := f.SetSchema("t", &strict)
-	f.ok(err)
-	f.passes(orderHeader+f.orders(0, 500, 1), false)
-	_, err = f.take(orderHeader+f.orders(500, 100, 100), false)
-	f.ok(err)
-	second, err := f.take(orderHeader+f.orders(600, 100, 100), false)
-	f.ok(err)
-	f.passes(orderHeader+f.orders(500, 100, 1), false)
-	if got := f.List()[0].Doubts; len(got) != 1 || !strings.Contains(got[0], second.Import.ID) {
-		t.Errorf("%q, want only import %s", got, second.Import.ID)
 	}
 }

@@ -38,9 +38,10 @@ func TestLocalTimesBringNoErasedCustomerBack(t *testing.T) {
 		{"2026-03-04 20:00:01", "+08:00", true},
 		{fmt.Sprint(f.start.Unix() + 1), "", true},
 	} {
-		src := Source{CSV: readers.CSV{Zone: c.zone}}
+		src := Source{CSV: readers.CSV{Zone: c.zone}, Exports: ExportsRows}
 		for _, text := range []string{fmt.Sprintf("who,at,n,y\n77,%s,%d,1\n", c.at, n),
 			fmt.Sprintf(`{"who":"77","at":%q,"n":%d,"y":true}`, c.at, n)} {
+			src.System = text[:1] // both formats have the same row
 			piped, err := s.Import(t.Context(), io.MultiReader(strings.NewReader(text)), src)
 			f.ok(err)
 			sent, err := s.Append(t.Context(), strings.NewReader(text), src, "")

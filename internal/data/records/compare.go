@@ -30,7 +30,7 @@ func (l *Layout) sameTime(a, b *Line) bool {
 // SameSale reports whether two lines describe the same sale or event. An empty cell matches any
 // value, and the outcomes may differ.
 func (l *Layout) SameSale(a, b *Line) bool {
-	if !l.sameTime(a, b) || !l.equalIn(item, a, b) || l.otherCustomer(a, b) {
+	if !l.sameTime(a, b) || !l.equalIn(item, a, b) {
 		return false
 	}
 	for i := range l.columns {
@@ -38,16 +38,18 @@ func (l *Layout) SameSale(a, b *Line) bool {
 			return false
 		}
 	}
-	return !l.events || l.sameVisitor(a, b)
+	if l.events {
+		return l.sameVisitor(a, b)
+	}
+	return !l.otherCustomer(a, b)
 }
 
-// sameVisitor reports whether two events that do not contradict each other have a session or a
-// customer in common.
+// sameVisitor reports whether two events have the same session or, if one has none, the same customer.
 func (l *Layout) sameVisitor(a, b *Line) bool {
 	if l.sessionAt >= 0 && a.Row[l.sessionAt] == b.Row[l.sessionAt] {
 		return true
 	}
-	return l.HasCustomer(a.Row) && l.HasCustomer(b.Row)
+	return l.HasCustomer(a.Row) && l.HasCustomer(b.Row) && !l.otherCustomer(a, b)
 }
 
 func (l *Layout) equalIn(r role, a, b *Line) bool {

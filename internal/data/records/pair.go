@@ -44,25 +44,31 @@ type pairing struct {
 	left             int    // number of pairs that are still possible
 }
 
-// pairSales pairs the lines that describe the same sale. Lines with the same customer and outcome
-// go first, so that a guest's line does not take the place of a customer's equal line.
+// pairSales pairs the lines that describe the same sale. Lines that agree in more go first, so that a
+// guest's line, or one with an empty cell, does not take the place of another.
 func (p *pairing) pairSales() {
-	common := slices.Concat(p.columnsOf(item), p.commonInputs())
+	items := p.columnsOf(item)
+	inputs := p.columnsOf(input)
+	var matches [][]*column
+	for _, by := range slices.CompactFunc([][]*column{inputs, p.commonInputs()}, slices.Equal) {
+		by = slices.Concat(items, by)
+		if outcomes := p.columnsOf(outcome); outcomes != nil {
+			matches = append(matches, slices.Concat(by, outcomes))
+		}
+		matches = append(matches, by)
+	}
 	customers := p.columnsOf(customer)
-	outcomes := p.columnsOf(outcome)
 	anyLine := func(*Line) bool { return true }
-	p.pairEqual(slices.Concat(common, customers, outcomes), anyLine, anyLine)
-	p.pairEqual(slices.Concat(common, customers), anyLine, anyLine)
-	if !p.hasOwner {
-		return
+	for _, by := range matches {
+		p.pairEqual(slices.Concat(by, customers), anyLine, anyLine)
 	}
 	mayBeAnyone := func(line *Line) bool {
-		return line.Aliases != "" ||
+		return p.events || line.Aliases != "" ||
 			slices.ContainsFunc(customers, func(c *column) bool { return c.isEmpty(line.Row) })
 	}
-	for _, by := range [][]*column{slices.Concat(common, outcomes), common} {
-		p.pairEqual(by, mayBeAnyone, anyLine)
-		p.pairEqual(by, anyLine, mayBeAnyone)
+	for i := 0; p.hasOwner && i < len(matches); i++ {
+		p.pairEqual(matches[i], mayBeAnyone, anyLine)
+		p.pairEqual(matches[i], anyLine, mayBeAnyone)
 	}
 }
 

@@ -44,6 +44,7 @@ type planner struct {
 	declared records.Exports
 	// exports is how this file is treated. It is `declared`, unless --replace has to stand in.
 	exports records.Exports
+	events  bool // the table is an event log
 	// onlyAdds is true if no stored row can be absent or contradicted, as in an event log or a batch.
 	onlyAdds bool
 	// earlier is the import of the same file, or nil.
@@ -56,6 +57,9 @@ type planner struct {
 
 	allValues *rowHasher
 	isErased  table.Predicate // created on first use
+
+	// unknownSales counts the blocked rows without ids that have no tombstone of their own.
+	unknownSales forget.Sales
 
 	*matches
 	effects
@@ -118,7 +122,7 @@ func newPlanner(
 ) (_ *planner, err error) {
 	s := tx.Schema()
 	p := &planner{tx: tx, src: src, in: in, gate: gate, layout: records.NewLayout(s),
-		source: src.source(), onlyAdds: src.batch || schemas.IsEventLog(s),
+		source: src.source(), events: schemas.IsEventLog(s), onlyAdds: src.batch || schemas.IsEventLog(s),
 		corrections: newCorrections(tx), absent: absent, now: tx.Now().Unix(),
 		allValues: newRowHasher(s, func(*schemas.Column) bool { return true }),
 		hasher:    newRowHasher(s, func(c *schemas.Column) bool { return !isAmong(absent, c) })}
@@ -164,7 +168,7 @@ func (p *planner) run(ctx context.Context) error {
 	if err := p.checkDeclaredRows(ctx); err != nil {
 		return err
 	}
-	if err := p.match(ctx, p.exports == records.Rows); err != nil {
+	if err := p.match(ctx, p.exports == records.Rows && !p.layout.Kind().HasID()); err != nil {
 		return err
 	}
 	if err := cmp.Or(p.dropRemovedSince(), p.blockErasedSales()); err != nil {

@@ -97,8 +97,7 @@ func (p *planner) updateRow(u *update, rows *engine.Rows, own *engine.ImportReco
 		Posted: p.provenanceOf(engine.OriginOf(m), own).posted}
 	after := &u.line
 	reportsLabel := p.report == nil || p.report.Labelled(after.Row)
-	events := schemas.IsEventLog(p.tx.Schema())
-	if events || p.repeat {
+	if p.events || p.repeat {
 		reportsLabel = reportsLabel && !p.layout.OtherOutcome(stored.Row, after.Row)
 		p.layout.Complete(after, stored)
 	} else {
@@ -106,13 +105,13 @@ func (p *planner) updateRow(u *update, rows *engine.Rows, own *engine.ImportReco
 		p.in.fillAbsent(u.n, after.Row, stored.Row)
 		p.layout.Update(after, stored)
 	}
-	if events && p.isErasedEvent(stored.Row, after.Row, m) {
+	if p.events && p.isErasedEvent(stored.Row, after.Row, m) {
 		return false, nil
 	}
 	newAliases := after.Aliases != m.Aliases
 	p.adopted = p.adopted || newAliases
 	m.Aliases = after.Aliases
-	staysExpired := events && m.Hidden&table.HiddenExpired != 0 && !p.revives(stored.Row, m)
+	staysExpired := p.events && m.Hidden&table.HiddenExpired != 0 && !p.revives(stored.Row, m)
 	if staysExpired || p.allValues.equal(stored.Row, after.Row) {
 		return reportsLabel && p.repeatRow(stored.Row, m) || newAliases, nil
 	}
@@ -129,7 +128,7 @@ func (p *planner) updateRow(u *update, rows *engine.Rows, own *engine.ImportReco
 	if p.layout.Corrects(stored.Row, after.Row) {
 		p.corrected.add(u.ref)
 	}
-	p.restamp(stored.Row, after.Row, m, reportsLabel, p.corrected.has(u.ref) && !events)
+	p.restamp(stored.Row, after.Row, m, reportsLabel, p.corrected.has(u.ref) && !p.events)
 	gainsKey := p.index != nil && p.layout.KindOf(stored.Row) != records.Key
 	copy(stored.Row, after.Row)
 	if gainsKey && p.source <= records.DefaultSource { // markPaired indexes the row for a named source
@@ -157,7 +156,7 @@ func (p *planner) isErasedEvent(stored, completed schemas.Row, m *engine.Meta) b
 	if p.isErased == nil {
 		p.isErased = p.tx.Erased()
 	}
-	return p.isErased(stored, m) || p.isErased(completed, m)
+	return m.Hidden&table.HiddenErased != 0 || p.isErased(stored, m) || p.isErased(completed, m)
 }
 
 // restamp updates the metadata of a row whose values change. A correction resets the arrival time,

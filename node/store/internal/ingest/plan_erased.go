@@ -1,11 +1,13 @@
 package ingest
 
 import (
+	"cmp"
 	"slices"
 
 	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/forget"
 )
 
 // The gate blocks a row by its customer or by its record. This file has what needs the result of
@@ -17,10 +19,13 @@ func (p *planner) blockErasedSales() error {
 	if !p.gate.HasTombstones() || p.layout.Kind() == records.Key {
 		return nil
 	}
+	p.unknownSales = forget.Sales{}
 	isSale := func(row schemas.Row) bool { return !p.layout.KindOf(row).HasID() }
 	err := p.eachBlocked(func(row schemas.Row) error {
 		if isSale(row) && p.layout.HasCustomer(row) {
-			p.gate.BlocksSale(row, p.tx.Schema())
+			if !p.gate.BlocksSale(row, p.tx.Schema()) {
+				p.unknownSales[p.layout.SaleHash(row)]++
+			}
 		}
 		return nil
 	})
@@ -35,7 +40,7 @@ func (p *planner) blockErasedSales() error {
 	})
 }
 
-// blockErasedRecords adds tombstones for the records in which the file names an erased customer. The
+// blockErasedRecords adds tombstones for the records and sales for which the file names an erased customer. The
 // erasure knew only those that were stored with the name.
 func (p *planner) blockErasedRecords() error {
 	const batchRows = 1 << 12
@@ -50,10 +55,10 @@ func (p *planner) blockErasedRecords() error {
 		}
 		return err
 	})
-	if err != nil || len(rows) == 0 {
+	if err != nil || len(p.in.blocked) == 0 {
 		return err
 	}
-	return p.tx.BlockRecords(p.source, rows)
+	return cmp.Or(p.tx.BlockRecords(p.source, rows), p.tx.BlockSales(p.unknownSales))
 }
 
 func (p *planner) eachBlocked(do func(schemas.Row) error) error {

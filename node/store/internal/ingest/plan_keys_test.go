@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
@@ -147,7 +148,8 @@ func TestRepeatedKeyIsRefused(t *testing.T) {
 	wider := ordersSchema(orderKey)
 	wider.Columns[2].Key = true // the total distinguishes the lines of an order
 	must(t, s.SetSchema(wider))
-	wantImported(t, importOrders(t, s, ordersFrom(3, 6)+"A4,c,4,77,0\n", Source{}), 2, 0, 2)
+	wantImported(t, importOrders(t, s, ordersFrom(3, 6)+"A4,c,4,77,0\n",
+		Source{Exports: records.Rows}), 2, 0, 2)
 	nodetest.WantError(t, s.SetSchema(ordersSchema(orderKey)), "column total has key false")
 }
 

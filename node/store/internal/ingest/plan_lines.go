@@ -363,7 +363,9 @@ func (p *planner) eachStored(
 			if i == 0 || engine.OriginOf(m) != engine.OriginOf(&rows.Meta[i-1]) {
 				row.provenance = p.provenanceOf(engine.OriginOf(m), own)
 			}
-			if m.Hidden&table.HiddenErased != 0 || !p.meetsSource(row.source) {
+			// An erased event keeps its key, so that no copy with another customer brings it back.
+			erased := m.Hidden&table.HiddenErased != 0 && !(p.events && p.index != nil)
+			if erased || !p.meetsSource(row.source) {
 				continue
 			}
 			row.Line = records.Line{Row: rows.Row(i), Aliases: m.Aliases, Posted: row.posted}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/readers"
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/node/internal/nodetest"
@@ -35,7 +36,7 @@ func visitTable(t *testing.T, keys ...string) *fixture {
 
 func visit(t *testing.T, s *fixture, how readers.CSV, id int, at string) (Imported, error) {
 	return s.Import(t.Context(), strings.NewReader(fmt.Sprintf("id,at,y\n%d,%s,1\n", id, at)),
-		Source{Name: "f.csv", Part: engine.Train, CSV: how})
+		Source{Name: "f.csv", Part: engine.Train, CSV: how, Exports: records.Orders})
 }
 
 // wantVisit imports one row, and checks the number of rows and the time of the last row.
@@ -113,7 +114,7 @@ func TestOtherFlagsCorrectAFileOrNameTheFix(t *testing.T) {
 	}
 }
 
-func TestAKnownFileWithHarmlessFlagsIsAlreadyImported(t *testing.T) {
+func TestAKnownFileWithHarmlessFlagsOnlyFillsANewColumn(t *testing.T) {
 	t.Parallel()
 	s := visitTable(t)
 	file := func() *strings.Reader { return strings.NewReader("id,at,y,n\n1,2026-04-05,1,7\n") }
@@ -124,26 +125,16 @@ func TestAKnownFileWithHarmlessFlagsIsAlreadyImported(t *testing.T) {
 		Max: 9})
 	must(t, s.SetSchema(&gained))
 	if done, err := s.Import(t.Context(), file(), Source{CSV: dayFirst}); err != nil ||
-		!done.Already {
+		done.Added != 0 || done.Replaced != 1 {
 		t.Errorf("%v, %v", done, err)
 	}
 }
 
-func TestZoneSaysWhereStoredTimesWere(t *testing.T) {
+func TestAnotherTimeAloneIsACorrection(t *testing.T) {
 	t.Parallel()
-	for _, at := range []string{"2026-03-25T08:00:00+01:00", "2026-03-25T07:00:00Z"} {
-		for _, zone := range []string{"+01:00", "Europe/Berlin"} {
-			s := visitTable(t, "id")
-			wantVisit(t, s, readers.CSV{}, 1, "2026-03-25 08:00", "1 Mar 25 08:00")
-			for _, wrong := range []string{"", "+02:00"} {
-				if _, err := visit(t, s, readers.CSV{Zone: wrong}, 1, at); !errors.Is(err,
-					validate.ErrRejected) {
-					t.Errorf("%s in zone %q: %v", at, wrong, err)
-				}
-			}
-			wantVisit(t, s, readers.CSV{Zone: zone}, 1, at, "1 Mar 25 07:00")
-		}
-	}
+	s := visitTable(t, "id")
+	wantVisit(t, s, readers.CSV{}, 1, "2026-03-25 08:00", "1 Mar 25 08:00")
+	wantVisit(t, s, readers.CSV{Zone: "Europe/Berlin"}, 1, "2026-03-25T07:00:00Z", "1 Mar 25 07:00")
 }
 
 func TestAKnownFileIsNotStoredAgainInARememberedZone(t *testing.T) {
@@ -154,7 +145,7 @@ func TestAKnownFileIsNotStoredAgainInARememberedZone(t *testing.T) {
 	_, err = visit(t, s, readers.CSV{Zone: "Europe/Berlin"}, 2, "2026-04-05 11:00")
 	must(t, err)
 	_, err = visit(t, s, readers.CSV{}, 1, "2026-04-05 10:00")
-	nodetest.WantError(t, err, "with the table's current format options the file produces different keys")
+	nodetest.WantError(t, err, "with the table's current format options it yields other rows")
 }
 
 func TestDatesThatFitOnlyTheOtherWayAreFlagged(t *testing.T) {

@@ -47,6 +47,11 @@ func (tx *Tx) BlockRecords(source records.Source, rows []schemas.Row) error {
 	return tx.block(values)
 }
 
+// BlockSales is like BlockRecords for rows without ids. Each then blocks one more equal row.
+func (tx *Tx) BlockSales(sales forget.Sales) error {
+	return tx.block(sales.Values(tx.table.policy.Tombstones()))
+}
+
 // block adds finished tombstones for records. It writes nothing if they all exist, or in a dry run.
 func (tx *Tx) block(values forget.Person) error {
 	policy := tx.table.policy
