@@ -26,9 +26,6 @@ type CachedRow struct {
 // several owners' rows if it is grouped by a column other than the owner column. The history of
 // a session mixes only the rows of that session.
 func (o *Owned) InPredictions(model string, schema *schemas.Schema) func(CachedRow) bool {
-	if slices.Contains(o.Skipped, schema.Name) && schemas.CustomerColumn(schema) == "" {
-		return func(CachedRow) bool { return false }
-	}
 	owns := o.ownsRequest(schema)
 	visitors := forget.VisitorsOf(schema)
 	shared := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool {
