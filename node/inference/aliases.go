@@ -13,7 +13,9 @@ import (
 
 // emailAliases returns the aliases of the customers in a request. `columns` holds the values as the
 // client sent them.
-func emailAliases(s *schemas.Schema, in inputs, columns []schemas.Values, rows int) (all []rawInput) {
+func emailAliases(
+	s *schemas.Schema, in inputs, columns []schemas.Values, rows int,
+) (all []rawInput) {
 	for k := range s.Columns {
 		c := &s.Columns[k]
 		if !c.Owner {

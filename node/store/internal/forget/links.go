@@ -45,8 +45,8 @@ func (l *Links) Add(row schemas.Row, from Provenance) {
 	}
 }
 
-// Spellings returns the forms in which the rows write the customer's e-mail address. Predictions and
-// the rows of earlier versions are found only by those.
+// Spellings returns the forms in which the rows write the customer's e-mail address. Predictions
+// and the rows of earlier versions are found only by those.
 func (l *Links) Spellings() Person { return slices.Sorted(maps.Keys(l.spellings)) }
 
 // Sessions returns the customer's sessions, whose guest events count as the customer's.

@@ -25,8 +25,8 @@ import (
 // column could store for the owner's id. The same id can be written in several ways, such as 77 and
 // 77.0, or with capitals in an e-mail address, so the list has the hash of each form.
 // If the id is an integer, the list also has an entry
-// that matches numeric owner columns (see records.NumberedCustomer). A Person may also list sessions
-// and records (see Links). The list is sorted.
+// that matches numeric owner columns (see records.NumberedCustomer). A Person may also list
+// sessions and records (see Links). The list is sorted.
 type Person []float64
 
 // With returns the union of two lists.

@@ -91,8 +91,8 @@ func (r *recordIDs) matching(row schemas.Row, from Provenance) (values Person) {
 }
 
 // ofKey returns two hashes of a key. The first holds within the table. Unrelated tables may both
-// number their rows in a column "id", so the second, for other tables, includes the day, or else the
-// row's values.
+// number their rows in a column "id", so the second, for other tables, includes the day, or else
+// the row's values.
 func (r *recordIDs) ofKey(record records.Record, row schemas.Row) []uint64 {
 	var evidence uint64
 	if at, dated := r.layout.Time(row); dated {

@@ -6,8 +6,8 @@ import (
 )
 
 // An erased row without an id is known only by its values, which a guest's sale may share. It
-// therefore blocks one equal row without a customer. Equal erased rows are numbered from 0, and each
-// number has a tombstone.
+// therefore blocks one equal row without a customer. Equal erased rows are numbered from 0, and
+// each number has a tombstone.
 
 // saleValue returns the value that a Person holds for one of the erased rows with a hash.
 func saleValue(hash uint64, ordinal int) float64 {
@@ -25,8 +25,8 @@ func (s Sales) Join(other Sales) {
 	}
 }
 
-// Values returns one value for each row. It skips the numbers that finished erasures have taken, but
-// not those of unfinished erasures, whose rows are counted again.
+// Values returns one value for each row. It skips the numbers that finished erasures have taken,
+// but not those of unfinished erasures, whose rows are counted again.
 func (s Sales) Values(ts Tombstones) (values Person) {
 	sets := ts.markedSets()
 	for hash, n := range s {

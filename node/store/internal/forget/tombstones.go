@@ -123,8 +123,9 @@ func (ts Tombstones) Lacking(values Person) Person {
 	})
 }
 
-// Blocking returns finished tombstones for the records of a customer whom ts has erased already. The
-// result is to be merged into ts. It has no time of erasure, because a record is blocked at any time.
+// Blocking returns finished tombstones for the records of a customer whom ts has erased already.
+// The result is to be merged into ts. It has no time of erasure, because a record is blocked at any
+// time.
 func (ts Tombstones) Blocking(values Person) Tombstones {
 	added := Tombstones{}
 	for s := range ts {

@@ -18,8 +18,8 @@ type CachedRow struct {
 }
 
 // InPredictions returns a function that searches a model's cached predictions for the owner's data.
-// Call that function with each input row. If the row names the owner, or has no customer and belongs
-// to one of the owner's sessions or records, the function adds it to o.Predictions.
+// Call that function with each input row. If the row names the owner, or has no customer and
+// belongs to one of the owner's sessions or records, the function adds it to o.Predictions.
 //
 // The function returns true if the row may reveal anything about the owner. This can include
 // another owner's row, because a history column lists ids from earlier rows. A history mixes
@@ -46,8 +46,8 @@ func (o *Owned) InPredictions(model string, schema *schemas.Schema) func(CachedR
 	}
 }
 
-// ownsRequest returns a test for the owner's requests. A release's schema does not say which columns
-// form the key, so records are compared in the table's schema.
+// ownsRequest returns a test for the owner's requests. A release's schema does not say which
+// columns form the key, so records are compared in the table's schema.
 func (o *Owned) ownsRequest(release *schemas.Schema) func(CachedRow) bool {
 	asSent := forget.IdentitiesOf(release)
 	named := forget.VisitorsOf(release).Named

@@ -62,9 +62,9 @@ func (n Node) scanLinks(
 
 func isSearchable(s *schemas.Schema) bool { return forget.VisitorsOf(s).Searchable() }
 
-// orderLinks extends unfinished erasures to the rows without ids, and to the links that FindOwner did
-// not see because they arrived after the search or their table was damaged. It returns all unfinished
-// erasures. Call it before the customers' rows are destroyed.
+// orderLinks extends unfinished erasures to the rows without ids, and to the links that FindOwner
+// did not see because they arrived after the search or their table was damaged. It returns all
+// unfinished erasures. Call it before the customers' rows are destroyed.
 func (n Node) orderLinks(ctx context.Context, orders forget.Tombstones) (forget.Tombstones, error) {
 	// An unreadable block also stops the destruction of its rows, which reports the error.
 	found, _ := n.linksOf(ctx, nil, orders)

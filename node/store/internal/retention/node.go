@@ -44,8 +44,8 @@ func (n Node) open() (open []*table.Table, err error) {
 	return open, err
 }
 
-// Suspend hides the rows, sessions and records of the given row owners in all tables. Unless the keep
-// argument is true, it also ends the suspension of all other owners.
+// Suspend hides the rows, sessions and records of the given row owners in all tables. Unless the
+// keep argument is true, it also ends the suspension of all other owners.
 func (n Node) Suspend(ctx context.Context, ids []string, keep bool) error {
 	var all forget.Person
 	for _, id := range ids {

@@ -10,8 +10,8 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// A row without a customer is a guest's, unless it was stored before the table had its owner column.
-// No search can then tell whose it is, until a file repeats it.
+// A row without a customer is a guest's, unless it was stored before the table had its owner
+// column. No search can then tell whose it is, until a file repeats it.
 
 // lateOwnersName is the name of the value that holds a table's lateOwners.
 const lateOwnersName = "late-owners"

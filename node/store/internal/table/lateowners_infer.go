@@ -26,8 +26,9 @@ func (pass *RowPass) SettleLateOwners() error {
 	return pass.Commit()
 }
 
-// looseImports returns the imports that may have rows from an earlier version of choir, which no file
-// has repeated. Feedback and posts are always loose, and count only if they have older columns.
+// looseImports returns the imports that may have rows from an earlier version of choir, which no
+// file has repeated. Feedback and posts are always loose, and count only if they have older
+// columns.
 func (tx *Tx) looseImports() map[string]bool {
 	loose := map[string]bool{}
 	for _, b := range tx.Blocks() {
@@ -58,7 +59,8 @@ func (pass *RowPass) inferLateOwners() (late lateOwners, err error) {
 	filled := map[string]bool{} // the columns that have had a value so far
 	before := 0                 // number of imports up to the last one that lacks a column
 	for n, r := range pass.Base().Imports {
-		blocks := slices.DeleteFunc(pass.Blocks(), func(b *engine.Block) bool { return b.ImportID != r.ID })
+		blocks := slices.DeleteFunc(pass.Blocks(),
+			func(b *engine.Block) bool { return b.ImportID != r.ID })
 		var lacking []string
 		var last int64
 		err := pass.EachBlock(blocks, func(b *engine.Block, rows *engine.Rows) error {

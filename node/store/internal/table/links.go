@@ -20,8 +20,8 @@ func (selected Predicate) OrOwnedBy(s *schemas.Schema, who forget.Person) Predic
 	}
 }
 
-// LinksOf returns the links of the rows that the predicate selects. After an error, the result holds
-// those found so far.
+// LinksOf returns the links of the rows that the predicate selects. After an error, the result
+// holds those found so far.
 func (pass *RowPass) LinksOf(selected Predicate) (*forget.Links, error) {
 	links := forget.NewLinks(pass.Schema())
 	return links, pass.Scan(func(_ *engine.Block, row schemas.Row, m *engine.Meta) {

@@ -31,10 +31,10 @@ func (tx *Tx) NewGate(source records.Source) *forget.Gate {
 	return gate
 }
 
-// BlockRecords durably adds tombstones for the records of rows that a gate rejected because of their
-// customer, so that they do not return without the name. The rows have the transaction's schema, and
-// those without a customer or an id are ignored. Erased and later gates cover these records: the
-// caller must drop or destroy their lines without a customer.
+// BlockRecords durably adds tombstones for the records of rows that a gate rejected because of
+// their customer, so that they do not return without the name. The rows have the transaction's
+// schema, and those without a customer or an id are ignored. Erased and later gates cover these
+// records: the caller must drop or destroy their lines without a customer.
 func (tx *Tx) BlockRecords(source records.Source, rows []schemas.Row) error {
 	ids := forget.IdentitiesOf(tx.Schema())
 	visitors := forget.VisitorsOf(tx.Schema())
@@ -146,8 +146,8 @@ func (tx *Tx) restoreTombstones(own forget.Tombstones) error {
 }
 
 // removeLinked is like RemoveRows, but also removes the rows without a customer in the sessions and
-// records of the selected rows, and blocks those records. A backup may hold rows that the node lacked
-// at the time of an erasure.
+// records of the selected rows, and blocks those records. A backup may hold rows that the node
+// lacked at the time of an erasure.
 func (pass *RowPass) removeLinked(gone Predicate) (int, error) {
 	links, err := pass.LinksOf(gone)
 	if err == nil {

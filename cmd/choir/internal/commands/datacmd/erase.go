@@ -23,7 +23,7 @@ type eraseCommand struct {
 
 // Help returns the detailed text for --help.
 func (eraseCommand) Help() string {
-	return `Destroys the data that choir data show lists for the customer, together with its encryption keys,
+	return `Destroys the data that choir data show lists for the customer, with its encryption keys,
 and blocks the customer's earlier rows from later imports and restores, even without the customer's
 id. If the node is killed during the erasure, it finishes the erasure at its next start. The command
 warns if some rows may have been missed, and exits with code 1 if a table cannot be searched. Older
