@@ -49,17 +49,21 @@ func withLineShop(t *testing.T, by string, test func(*testing.T, lineShop)) {
 	})
 }
 
-// lines returns two equal lines and a third for each order. A cancellation removes the promotion.
+// lines returns two equal lines and a third for each order, or one line if the table has a key. A
+// cancellation removes the promotion.
 func (s lineShop) lines(from, to int, closed bool) (all []line) {
 	for i := from; i < to; i++ {
 		n := max(i, -i)
 		for _, price := range []int{n % 40, n % 40, 50 + n%40} {
 			l := line{fmt.Sprint(i), fmt.Sprintf("c%d@example.org", i%50), s.placed(i), fmt.Sprint(price),
-				fmt.Sprint(n%2 == 0 && !(closed && isCancelled(n)))}
+				fmt.Sprint(n%2 == 0 && !(closed && isCancelled(n))), "open"}
 			if closed {
 				l[5] = fmt.Sprint(isCancelled(n))
 			}
 			all = append(all, l)
+			if s.table.Schema().Keyed() {
+				break
+			}
 		}
 	}
 	return all
@@ -159,9 +163,9 @@ func TestOrdersWithoutATimeArePaired(t *testing.T) {
 func TestExchangedLinesKeepTheirPredictions(t *testing.T) {
 	forOrdersAndDays(t, func(t *testing.T, s lineShop) {
 		complete := store.Source{Exports: records.Complete}
-		s.load(complete, s.lines(0, 301, false))
-		s.ask(s.lines(0, 301, false))
-		closed := s.lines(0, 301, true)
+		s.load(complete, s.lines(1, 302, false))
+		s.ask(s.lines(1, 302, false))
+		closed := s.lines(1, 302, true)
 		for i := range closed {
 			if records.HasOrderNumber(s.table.Schema()) && closed[i][5] == "true" {
 				closed[i][3] = "99" // no input stays as it was
@@ -177,22 +181,16 @@ func TestExchangedLinesKeepTheirPredictions(t *testing.T) {
 
 func TestPredictionsArePairedWithTheirOwnTill(t *testing.T) {
 	withLineShop(t, byKey, func(t *testing.T, s lineShop) {
-		single := func(all []line) (some []line) {
-			for i := 0; i < len(all); i += 3 {
-				some = append(some, all[i])
-			}
-			return some
-		}
 		// The other till has used the same numbers for other sales, with other outcomes.
-		other := single(s.lines(5001, 5301, true))
+		other := s.lines(5001, 5301, true)
 		for i := range other {
 			other[i][0] = fmt.Sprint(i)
 		}
 		s.load(store.Source{System: "b"}, other[:150])
-		s.ask(single(s.lines(0, 300, false)))
+		s.ask(s.lines(0, 300, false))
 		s.load(store.Source{System: "b"}, other[150:])
 		s.wantStatus("300 predictions, of which 100 % are still open")
-		s.load(store.Source{System: "a"}, single(s.lines(0, 300, true)))
+		s.load(store.Source{System: "a"}, s.lines(0, 300, true))
 		s.wantServed(300)
 	})
 }

@@ -52,7 +52,7 @@ func (c *comparison) lineOf(h *Header, e *Entry) records.Line {
 		}
 	}
 	h.SetIdentity(c.schema, row, e)
-	return records.Line{Row: row, Aliases: e.Aliases, Posted: true}
+	return records.Line{Row: row, Aliases: e.Aliases}
 }
 
 // copyTime gives a row the time of another.

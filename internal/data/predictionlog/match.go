@@ -145,12 +145,23 @@ func (p *pairing) run() {
 	p.first = map[int]int{}
 	p.converted = map[*comparison]map[int]*records.Line{}
 	p.alignTimes()
+	if p.Kind == records.Day { // a sale with the very time goes before one a few minutes away
+		p.pairLines(false)
+	}
+	p.pairLines(true)
+	p.resolveRepeats()
+}
+
+// pairLines pairs the remaining requests. If `slack` is true, their times may be off.
+func (p *pairing) pairLines(slack bool) {
+	for _, n := range p.asked {
+		p.requests[n].line.Posted = slack
+	}
 	p.eachRelease(p.pairAsImports)
 	p.pairChanged()
 	if p.Kind == records.Day && !p.Partial {
 		p.eachRelease(p.pairByOtherInputs)
 	}
-	p.resolveRepeats()
 }
 
 // alignTimes fills p.byTime. It gives a request the record's time if the request has none, or if the

@@ -43,24 +43,31 @@ func (p *pairing) candidates(n int) []int {
 	return nil
 }
 
-// nearest returns the wanted candidate that has the most inputs in common with a request.
+// nearest returns the wanted candidate that has the most inputs in common with a request. Of equal
+// lines, it prefers one that a later request holds.
 func (p *pairing) nearest(n int, wanted func(i int) bool) (best int, found bool) {
 	r := &p.requests[n]
-	maxEqual := -1
+	maxScore := -1
 	compared := 0
 	for _, i := range p.candidates(n) {
 		if !wanted(i) {
 			continue
 		}
-		if equal, _ := r.in.Agreement(p.lineIn(r.in, i), &r.line); equal > maxEqual && p.mayBe(n, i) {
-			best = i
-			maxEqual = equal
+		equal, _ := r.in.Agreement(p.lineIn(r.in, i), &r.line)
+		score := 2 * equal
+		if holder, taken := p.first[i]; taken && p.requests[holder].at > r.at {
+			score++
 		}
-		if compared++; compared == maxCandidates {
+		if score > maxScore && p.mayBe(n, i) {
+			best = i
+			maxScore = score
+		}
+		compared++
+		if compared == maxCandidates {
 			break
 		}
 	}
-	return best, maxEqual >= 0
+	return best, maxScore >= 0
 }
 
 // pairChanged gives each unpaired request the nearest candidate that is still free.
