@@ -161,6 +161,7 @@ func (p *pairing) pairLines(slack bool) {
 	p.pairChanged()
 	if p.Kind == records.Day && !p.Partial {
 		p.eachRelease(p.pairByOtherInputs)
+		p.pairByElimination()
 	}
 }
 

@@ -30,41 +30,37 @@ func (p *pairing) mayBe(n, i int) bool {
 	return !signs.Several()
 }
 
-// candidates returns the stored lines that a request may stand for whatever its inputs: those with
-// its number or, without ids, the only line with its time of day.
+// candidates returns the stored lines that a request may stand for although inputs differ: those with
+// its number. Without ids, its time of day takes that place, if only one line has it or the customer
+// is known too.
 func (p *pairing) candidates(n int) []int {
 	if p.Kind.HasID() {
 		return p.lines
 	}
 	r := &p.requests[n]
-	if at, dated := r.in.Time(r.line.Row); dated && len(p.byTime[at]) == 1 {
-		return p.byTime[at]
+	at, _ := r.in.Time(r.line.Row)
+	lines := p.byTime[at]
+	isGuest := func(i int) bool { return !p.layout.HasCustomer(p.stored[i].Row) }
+	if len(lines) == 1 || r.in.HasCustomer(r.line.Row) && !slices.ContainsFunc(lines, isGuest) {
+		return lines
 	}
 	return nil
 }
 
-// nearest returns the wanted candidate that has the most inputs in common with a request. Of equal
-// lines, it prefers one that a later request holds.
-func (p *pairing) nearest(n int, wanted func(i int) bool) (best int, found bool) {
+// nearest returns the wanted line that has the most inputs in common with a request. Of equal lines,
+// it prefers one that a later request holds.
+func (p *pairing) nearest(n int, lines []int, wanted func(i int) bool) (best int, found bool) {
 	r := &p.requests[n]
 	maxScore := -1
-	compared := 0
-	for _, i := range p.candidates(n) {
-		if !wanted(i) {
-			continue
-		}
+	for _, i := range lines[:min(len(lines), maxCandidates)] {
 		equal, _ := r.in.Agreement(p.lineIn(r.in, i), &r.line)
 		score := 2 * equal
 		if holder, taken := p.first[i]; taken && p.requests[holder].at > r.at {
 			score++
 		}
-		if score > maxScore && p.mayBe(n, i) {
+		if score > maxScore && wanted(i) {
 			best = i
 			maxScore = score
-		}
-		compared++
-		if compared == maxCandidates {
-			break
 		}
 	}
 	return best, maxScore >= 0
@@ -72,12 +68,53 @@ func (p *pairing) nearest(n int, wanted func(i int) bool) (best int, found bool)
 
 // pairChanged gives each unpaired request the nearest candidate that is still free.
 func (p *pairing) pairChanged() {
+	free := slices.DeleteFunc(slices.Clone(p.lines), p.isTaken)
 	for _, n := range p.asked {
-		if p.partners[n].Role != Unpaired || len(p.first) == len(p.lines) {
+		if p.partners[n].Role != Unpaired {
 			continue
 		}
-		if i, found := p.nearest(n, func(i int) bool { return !p.isTaken(i) }); found {
+		if !p.Kind.HasID() {
+			free = slices.DeleteFunc(slices.Clone(p.candidates(n)), p.isTaken)
+		}
+		if i, found := p.nearest(n, free, func(i int) bool { return p.mayBe(n, i) }); found {
 			p.take(n, i)
+			free = slices.DeleteFunc(free, func(k int) bool { return k == i })
+		}
+	}
+}
+
+// pairByElimination pairs the remaining lines of each time that has as many requests as stored lines.
+// They are then the same sales, however many inputs have changed, unless they have none in common.
+func (p *pairing) pairByElimination() {
+	asked := map[float64][]int{}
+	for _, n := range p.asked {
+		r := &p.requests[n]
+		if at, dated := r.in.Time(r.line.Row); dated && p.partners[n].Role == Unpaired {
+			asked[at] = append(asked[at], n)
+		}
+	}
+	free := map[float64][]int{}
+	for _, i := range p.lines {
+		if at, _ := p.layout.Time(p.stored[i].Row); asked[at] != nil && !p.isTaken(i) {
+			free[at] = append(free[at], i)
+		}
+	}
+	for at, lines := range free {
+		if len(lines) != len(asked[at]) {
+			continue
+		}
+		for _, n := range asked[at] {
+			r := &p.requests[n]
+			i, found := p.nearest(n, lines, func(i int) bool {
+				line := p.lineIn(r.in, i)
+				equal, _ := r.in.Agreement(line, &r.line)
+				return equal > 0 && !r.in.Differences(line, &r.line).Customer &&
+					!r.in.otherEntity(line.Row, r.line.Row)
+			})
+			if found {
+				p.take(n, i)
+				lines = slices.DeleteFunc(lines, func(k int) bool { return k == i })
+			}
 		}
 	}
 }
@@ -90,7 +127,8 @@ func (p *pairing) resolveRepeats() {
 			continue
 		}
 		at := p.requests[n].at
-		i, found := p.nearest(n, p.isTaken)
+		i, found := p.nearest(n, p.candidates(n),
+			func(i int) bool { return p.isTaken(i) && p.mayBe(n, i) })
 		if !found {
 			continue
 		}
