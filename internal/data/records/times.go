@@ -36,6 +36,9 @@ func secondsIn(stored float64, zone *time.Location) float64 {
 // clock remembers the last conversion, because a date in digits is slow to parse and often repeats.
 type clock struct{ stored, seconds float64 }
 
+// HasTime reports whether the schema has a time column.
+func (l *Layout) HasTime() bool { return l.timeAt >= 0 }
+
 // Time returns the time of a row, as Seconds does, but reads a date in digits in the table's time
 // zone. ok is false if the row has no time.
 func (l *Layout) Time(row schemas.Row) (seconds float64, ok bool) {

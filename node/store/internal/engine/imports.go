@@ -53,6 +53,9 @@ type ImportRecord struct {
 	Order    uint64 `json:"order"`
 	Feedback bool   `json:"feedback,omitempty"` // true for the import that holds prediction outcomes
 	Open     bool   `json:"open,omitempty"`     // true for a streaming import; see OpenImport
+	// FirstID is the id that a streaming import had before it was first restored from a backup. The
+	// idempotency tokens of its batches refer to that id.
+	FirstID string `json:"first_id,omitempty"`
 	// rows hidden from readers, for example after expiry or erasure; not counted in Rows
 	Hidden int `json:"hidden,omitempty"`
 	// ByKey is true if only the key column determined each row's split (training, validation or
@@ -72,12 +75,10 @@ type ImportRecord struct {
 	Lost int `json:"lost,omitempty"`
 	// Inherited is true if the rows may depend on their groups, although the schema no longer says so.
 	Inherited bool `json:"inherited,omitempty"`
-	// Partial is true if this import read a sheet of a workbook and skipped some of its rows. Those
-	// rows were already in other imports of the same workbook.
-	Partial bool `json:"partial,omitempty"`
-	// Forms holds the format options with which the imported sheet was read. It is set only if the
-	// file is a workbook with several sheets.
-	Forms SheetFormat `json:"forms,omitzero"`
+	// Removes is true if the file has removed stored rows.
+	Removes bool `json:"removes,omitempty"`
+	// UnstableSplit is true if the import has taken over rows whose split depended on their whole file.
+	UnstableSplit bool `json:"unstable_split,omitempty"`
 	// NewestEvent is the latest plausible time that the import has added to an event log, as stored.
 	NewestEvent float64 `json:"newest_event,omitempty"`
 	// Days lists the days that a file of a table with totals covers, including those whose lines an
@@ -110,15 +111,6 @@ type ReadSettings struct {
 	Settings string `json:"settings,omitempty"`
 	// Sheet is a digest of the sheet's name, if the file is a workbook with several sheets.
 	Sheet string `json:"sheet,omitempty"`
-}
-
-// SheetFormat holds the format options with which a sheet of a workbook was read. It covers both
-// the options given as flags and the options that the table had saved at the time of the import.
-type SheetFormat struct {
-	Numbers string `json:"numbers,omitempty"`
-	Dates   string `json:"dates,omitempty"`
-	Zone    string `json:"zone,omitempty"`  // time zone assumed for times without one
-	Hours   string `json:"hours,omitempty"` // the table's time zone
 }
 
 func (r *ImportRecord) slot() string  { return string(slotImport) + r.ID }

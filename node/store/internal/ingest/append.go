@@ -76,6 +76,8 @@ func (im *Importer) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
 	src.Name, src.batch = cmp.Or(src.Name, "rows"), true
+	src.Exports = ""
+	src.Replace = false
 	b := &batchWriter{history: &im.batchHistory, src: &src, token: token}
 	err := b.read(ctx, r, im)
 	if err == nil {
@@ -106,16 +108,9 @@ type batchWriter struct {
 	// batch's rows use this copy until batchWriter.admit updates the transaction's schema.
 	growth *growth.Growth
 	digest string
-	rows   []schemas.Row
-	lines  []int
-	absent [][]int // for each row, the indexes of the columns that the input lacks
+	rows   []postedRow
+	gate   *forget.Gate // set by admit
 
-	// `timings` holds the reliability of each input row's timestamp. It covers all input rows,
-	// including those that batchWriter.admit drops.
-	timings []forget.Timing
-	// `numbers` holds the position of each accepted row in the input, counting from 1. It is set by
-	// batchWriter.admit.
-	numbers []int
 	// firstStored is the Unix time at which the batch was first stored. It is meaningful only if
 	// this call is a retry (Already is true).
 	firstStored int64
@@ -131,12 +126,25 @@ type batchWriter struct {
 	untimed bool
 }
 
+// postedRow is a row of a batch.
+type postedRow struct {
+	values schemas.Row
+	meta   engine.Meta // has only the aliases
+	line   int
+	number int           // position in the batch, counting from 1
+	absent []int         // indexes of the columns that the input lacks
+	timing forget.Timing // how reliable the row's time is
+}
+
 // read parses the rows before the transaction starts, so that a slow sender does not block other
 // writers.
 func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err error) {
 	schema := im.table.Schema()
 	if schema == nil {
 		return fmt.Errorf("%w; set one first", engine.ErrNoSchema)
+	}
+	if err := b.src.check(); err != nil {
+		return err
 	}
 	if b.shares, err = b.src.shares(schema); err != nil {
 		return err
@@ -153,9 +161,8 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 			if len(b.rows) == limit {
 				return fmt.Errorf("%w: this table accepts at most %d per batch", ErrTooManyRows, limit)
 			}
-			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
-			b.timings = append(b.timings, b.src.timing())
-			b.absent = append(b.absent, b.growth.Absent())
+			b.rows = append(b.rows, postedRow{values: row, meta: engine.Meta{Aliases: b.src.aliases()},
+				line: line, number: len(b.rows) + 1, absent: b.growth.Absent(), timing: b.src.timing()})
 			return owners.Add(line, row)
 		})
 	if err == nil {
@@ -208,11 +215,7 @@ func (b *batchWriter) store(ctx context.Context, im *Importer) error {
 	if err := b.admit(tx); err != nil || len(b.rows) == 0 {
 		return err
 	}
-	if tx.Schema().Keyed() {
-		err = b.merge(ctx, tx)
-	} else {
-		err = b.addAll(tx)
-	}
+	err = b.merge(ctx, tx)
 	if err == nil && seen != nil {
 		err = seen.Add(1, func(add func(keyindex.Entry) error) error { return add(b.entry(tx)) })
 	}
@@ -265,7 +268,7 @@ func (b *batchWriter) openTokens(tx *table.Tx) (*keyindex.Index, error) {
 func (b *batchWriter) entry(tx *table.Tx) keyindex.Entry {
 	id := ""
 	if r := b.findImport(tx); r != nil {
-		id = r.ID
+		id = cmp.Or(r.FirstID, r.ID)
 	}
 	key := sha256.Sum256([]byte(id + "|" + cmp.Or(b.token, b.digest)))
 	digest, _ := hex.DecodeString(b.digest)
@@ -291,83 +294,115 @@ func (b *batchWriter) openImport(tx *table.Tx) (*engine.Appender, error) {
 	return a, err
 }
 
-// addAll appends the rows to a table without a key. It assigns splits in the same way as for a
-// file.
-func (b *batchWriter) addAll(tx *table.Tx) error {
-	a, err := b.openImport(tx)
+// part returns the split of b.rows[n]. It is used only for tables without a key.
+func (b *batchWriter) part(to *engine.ImportRecord, n int) engine.Part {
+	return engine.PartOfRow(b.shares, b.digest+b.token+to.Salt, b.rows[n].number)
+}
+
+// merge updates the stored rows that the batch repeats, and adds its other rows.
+func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
+	in, err := b.incoming(tx)
 	if err != nil {
 		return err
 	}
-	a.Import.ByKey = false
-	for n, row := range b.rows {
-		if _, err := a.Add(row, engine.Meta{Part: b.part(a.Import, n)}); err != nil {
-			return err
-		}
+	p, err := newPlanner(ctx, tx, b.src, in, b.gate, nil)
+	if err != nil {
+		return err
 	}
-	b.Added, b.After = len(b.rows), b.rows
-	return nil
-}
-
-// part returns the split of b.rows[n]. It is used only for tables without a key.
-func (b *batchWriter) part(to *engine.ImportRecord, n int) engine.Part {
-	return engine.PartOfRow(b.shares, b.digest+b.token+to.Salt, b.numbers[n])
-}
-
-// merge upserts the rows by key.
-func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
-	u := newUpsert(tx, b.src, engine.NewLabelReport(tx.Schema()))
-	defer u.close()
-	// If the batch is a retry, only add missing rows. Replacing rows could overwrite changes that
-	// later batches made.
-	u.onlyAdds = b.Already
-	u.row = func(n int) (schemas.Row, error) { return b.rows[n], nil }
-	u.replaced = func(before, after schemas.Row, wasHidden bool) {
+	defer p.close()
+	p.report = engine.NewLabelReport(tx.Schema())
+	p.repeat = b.Already // a retry must not undo the changes of later batches
+	p.replaced = func(before, after schemas.Row, wasHidden bool) {
 		b.After = append(b.After, after)
 		if !wasHidden {
 			b.Before = append(b.Before, before)
 		}
 	}
-	for n, row := range b.rows {
-		if _, err := u.add(b.lines[n], row, b.absent[n]); err != nil {
-			return err
-		}
-	}
-	if err := u.match(ctx); err != nil {
+	if err := p.run(ctx); err != nil {
 		return err
 	}
-	b.corrects, b.repeats, b.Matured = u.corrections.found, u.report.HasChanges(), u.report.Matured()
-	b.Added, b.Replaced, b.Unchanged = u.newRows(), u.counts.replaced, u.counts.unchanged
-	if b.Added == 0 {
-		return nil
+	b.corrects = p.corrections.found
+	b.repeats = p.report.HasChanges() || p.adopted
+	b.Matured = p.report.Matured()
+	b.Added = p.fresh
+	b.Replaced = p.replacements
+	b.Unchanged = p.pairs - p.replacements
+	b.Blocked = b.gate.Blocked
+	if b.Added > 0 {
+		err = b.addFresh(ctx, tx, p)
 	}
-	a, err := b.openImport(tx)
 	if err != nil {
 		return err
 	}
-	a.Import.ByKey = a.Import.ByKey || a.Import.Rows+a.Import.Hidden == 0
-	for n, row := range b.rows {
-		if !u.isMatched(n) {
-			b.After = append(b.After, row)
+	return p.finish(ctx)
+}
+
+func (b *batchWriter) incoming(tx *table.Tx) (*incoming, error) {
+	s := tx.Schema()
+	in := &incoming{absent: absentSets{shape: tx.Shape(), schema: s},
+		row: func(n int) (schemas.Row, *engine.Meta, error) { return b.rows[n].values, &b.rows[n].meta, nil }}
+	layout := records.NewLayout(s)
+	histories := forget.HistoriesOf(s)
+	for _, row := range b.rows {
+		if s.Keyed() && layout.KindOf(row.values) != records.Key {
+			return nil, errNoKey
+		}
+		if s.Keyed() {
+			histories.Empty(row.values) // see fileWriter.add
+		}
+		in.note(row.line, row.absent)
+		in.period.add(layout, row.values)
+	}
+	return in, nil
+}
+
+func (b *batchWriter) addFresh(ctx context.Context, tx *table.Tx, p *planner) error {
+	to, err := b.openImport(tx)
+	if err != nil {
+		return err
+	}
+	r := to.Import
+	r.ByKey = tx.Schema().Keyed() && (r.ByKey || r.Rows+r.Hidden == 0)
+	for n := range b.rows {
+		if !p.settled.has(n) {
+			b.After = append(b.After, b.rows[n].values)
 		}
 	}
-	return u.appendNewRows(ctx, a)
+	return p.appendFresh(ctx, to, func(n int, _ *engine.Meta) engine.Part { return b.part(r, n) })
 }
 
 // admit drops the rows that are expired or blocked by a tombstone, and extends the schema for the
 // remaining rows.
 func (b *batchWriter) admit(tx *table.Tx) (err error) {
 	tx.UseSchema(b.growth.Schema())
-	gate, kept := tx.NewGate(records.Loose), 0
-	for i, row := range b.rows {
-		if gate.Admit(row, "", b.timings[i]) {
-			b.rows[kept], b.lines[kept], b.absent[kept] = row, b.lines[i], b.absent[i]
-			kept++
-			b.numbers = append(b.numbers, i+1)
+	b.gate = tx.NewGate(b.src.source())
+	layout := records.NewLayout(tx.Schema())
+	var blocked []schemas.Row
+	b.rows = slices.DeleteFunc(b.rows, func(row postedRow) bool {
+		before := b.gate.Blocked
+		admitted := b.gate.Admit(row.values, row.meta.Aliases, row.timing)
+		if b.gate.Blocked > before {
+			blocked = append(blocked, row.values)
 		}
+		return !admitted
+	})
+	// The other lines of an erased customer's order may lack the name.
+	if len(blocked) > 0 && layout.Kind().HasID() {
+		if err := tx.BlockRecords(b.src.source(), blocked); err != nil {
+			return err
+		}
+		again := tx.NewGate(b.src.source())
+		b.rows = slices.DeleteFunc(b.rows,
+			func(row postedRow) bool { return !again.Admit(row.values, row.meta.Aliases, row.timing) })
+		b.gate.Blocked += again.Blocked
 	}
-	b.rows, b.lines = b.rows[:kept], b.lines[:kept]
-	b.Expired, b.Blocked = gate.Expired, gate.Blocked
-	b.Grown, err = growSchema(tx, b.growth, b.rows)
+	b.Expired = b.gate.Expired
+	b.Blocked = b.gate.Blocked
+	rows := make([]schemas.Row, len(b.rows))
+	for n := range b.rows {
+		rows[n] = b.rows[n].values
+	}
+	b.Grown, err = growSchema(tx, b.growth, rows)
 	b.Schema = tx.Schema()
 	return err
 }

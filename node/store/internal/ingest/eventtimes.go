@@ -68,9 +68,11 @@ func (b *batchWriter) stampEvents(im *Importer) {
 	if c == nil {
 		return
 	}
-	for i, row := range b.rows {
+	for i := range b.rows {
+		row := b.rows[i].values
 		if math.IsNaN(row[c.at]) {
-			row[c.at], b.timings[i] = c.next(), forget.Exact
+			row[c.at] = c.next()
+			b.rows[i].timing = forget.Exact
 			c.observe(row[c.at])
 			continue
 		}
@@ -100,5 +102,5 @@ func (b *batchWriter) lacksTimes() bool {
 		return false
 	}
 	at := schemas.EventPlaces(s).Time
-	return slices.ContainsFunc(b.rows, func(row schemas.Row) bool { return math.IsNaN(row[at]) })
+	return slices.ContainsFunc(b.rows, func(row postedRow) bool { return math.IsNaN(row.values[at]) })
 }

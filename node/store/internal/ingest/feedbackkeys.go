@@ -2,22 +2,23 @@ package ingest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/records"
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/table"
 )
 
-// feedbackKeys prevents prediction feedback from adding a row whose row key is already in the
-// table. The existing row may have come from a file or from another prediction. Its label is
-// treated as an outcome that was reported earlier.
+// feedbackKeys prevents prediction feedback from adding a row that the table already has, with the same
+// key or as a line of the same order. The existing row may have come from a file or from another
+// prediction. Its label is treated as an outcome that was reported earlier.
 type feedbackKeys struct {
-	tx   *table.Tx
-	keys *schemas.Keys // nil if the table has no key
+	tx     *table.Tx
+	layout *records.Layout
+	keys   *schemas.Keys // nil if the table has no key
 	// the table's key index; nil until keyOf first sees a row with a key
 	index *table.KeyIndex
 	// `labels` maps each row key seen so far in the current request to a row with its label.
@@ -32,7 +33,7 @@ func newFeedbackKeys(tx *table.Tx, now int64) *feedbackKeys {
 	if tx.Schema() == nil {
 		return &feedbackKeys{}
 	}
-	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.Schema()),
+	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.Schema()), layout: records.NewLayout(tx.Schema()),
 		labels: map[keyindex.Key]schemas.Row{}, report: engine.NewLabelReport(tx.Schema()), now: now}
 }
 
@@ -58,9 +59,9 @@ func (f *feedbackKeys) close() {
 // label of that existing row is corrected. `known` holds the rows that are already stored for this
 // outcome.
 func (f *feedbackKeys) others(
-	o Outcome, known []feedbackRow, replace bool, taken *Taken,
+	o *Outcome, known []feedbackRow, replace bool, taken *Taken,
 ) (rows []schemas.Row, err error) {
-	if f.keys == nil {
+	if !f.layout.Kind().HasID() {
 		return o.Rows, nil
 	}
 	at := labelOf(f.tx.Schema())
@@ -80,7 +81,11 @@ func (f *feedbackKeys) others(
 		had := ok && twice && !f.among(known, key)
 		if ok && !twice {
 			f.labels[key] = row
-			had, err = f.elsewhere(key, row, known, replace, taken)
+		}
+		if err == nil && !(ok && twice) {
+			line := records.Line{Row: row, Aliases: o.Aliases, Posted: true}
+			had, err = f.elsewhere(&line, known, replace, taken)
+			o.Aliases = line.Aliases
 		}
 		if err != nil {
 			return nil, err
@@ -100,51 +105,91 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	})
 }
 
-// elsewhere reports whether the table has a row with the given row key. It ignores the rows already
-// stored for the current outcome (`known`). If the row that it finds has a different label, it
-// returns an error, or corrects the label if `replace` is true. A label that is missing, or was
-// reported before its label delay, is always corrected.
+// elsewhere reports whether the table has the row of an outcome, apart from the rows that are stored
+// for this outcome (`known`). If that row has a different label, it returns an error, or corrects the
+// label if `replace` is true. A label that is missing, or was reported before its label delay, is
+// always corrected.
 func (f *feedbackKeys) elsewhere(
-	key keyindex.Key, label schemas.Row, known []feedbackRow, replace bool, taken *Taken,
+	outcome *records.Line, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {
-	e, found, err := f.index.Find(key)
+	ref, found, err := f.findRow(outcome, known)
 	if !found {
 		return false, err
 	}
-	if err := f.tx.Read(e.Place, &f.rows); errors.Is(err, engine.ErrNoBlock) {
-		return false, nil
-	} else if err != nil {
+	if err := f.tx.Read(ref.place(), &f.rows); err != nil {
 		return false, err
 	}
-	for i := range f.rows.Len() {
-		row, m, at := f.rows.Row(i), &f.rows.Meta[i], labelOf(f.tx.Schema())
-		switch own, ok := table.RowKey(f.keys, row); {
-		case !ok || own != key:
-			continue
-		case slices.ContainsFunc(known,
-			func(a feedbackRow) bool { return a.key == f.rows.FeedbackKey(i) }):
-			return false, nil
-		case at.same(row, label) && f.report.Repeat(row, m, f.now):
-			return true, f.tx.Rewrite(&f.rows)
-		case at.same(row, label):
-			if m.Waiting {
-				taken.Waiting++
-			}
-			return true, nil
-		case !replace && !f.report.Provisional(row, m):
-			return true, fmt.Errorf("%w: a stored row with the same key has a different outcome",
-				ErrAnswered)
-		}
-		taken.Before = append(taken.Before, slices.Clone(row))
-		at.copy(row, label)
-		f.report.Repeat(row, m, f.now)
+	row := f.rows.Row(ref.index())
+	m := &f.rows.Meta[ref.index()]
+	at := labelOf(f.tx.Schema())
+	switch {
+	case at.same(row, outcome.Row) && f.report.Repeat(row, m, f.now):
+		return true, f.tx.Rewrite(&f.rows)
+	case at.same(row, outcome.Row):
 		if m.Waiting {
 			taken.Waiting++
 		}
-		taken.After, taken.Corrected = append(taken.After, slices.Clone(row)), taken.Corrected+1
-		return true, f.tx.Rewrite(&f.rows)
+		return true, nil
+	case !replace && !f.report.Provisional(row, m):
+		return true, fmt.Errorf("%w: the stored row has a different outcome", ErrAnswered)
 	}
-	return false, nil
+	taken.Before = append(taken.Before, slices.Clone(row))
+	at.copy(row, outcome.Row)
+	f.report.Repeat(row, m, f.now)
+	if m.Waiting {
+		taken.Waiting++
+	}
+	taken.After = append(taken.After, slices.Clone(row))
+	taken.Corrected++
+	return true, f.tx.Rewrite(&f.rows)
+}
+
+// findRow locates the stored row that an outcome is for. If there is none, an outcome without a
+// customer takes that of its record.
+func (f *feedbackKeys) findRow(outcome *records.Line, known []feedbackRow) (rowRef, bool, error) {
+	// Rows that wait for their outcome go first, so that equal lines of an order each get one.
+	var lines [2][]records.Line
+	var refs [2][]rowRef
+	isOwn := false
+	err := f.tx.View().EachLine(f.layout, []schemas.Row{outcome.Row},
+		func(record records.Record, block *engine.Rows, i int) error {
+			m := &block.Meta[i]
+			stored := records.Line{Row: slices.Clone(block.Row(i)), Aliases: m.Aliases}
+			signs := f.layout.Differences(&stored, outcome)
+			feedback := block.FeedbackKey(i)
+			switch {
+			case slices.ContainsFunc(known, func(a feedbackRow) bool { return a.key == feedback }):
+				isOwn = true
+				return nil
+			case signs.Customer && record.Kind == records.Order,
+				signs.Contradict() && engine.OriginOf(m).Source() > records.DefaultSource:
+				return nil // another till's sale
+			case f.layout.LacksCustomer(outcome.Row):
+				f.layout.TakeCustomer(outcome, stored)
+			}
+			if record.Kind == records.Order && feedback != (engine.FeedbackKey{}) {
+				return nil // the outcome for another line
+			}
+			rank := 1
+			if f.report.Provisional(stored.Row, m) {
+				rank = 0
+			}
+			lines[rank] = append(lines[rank], stored)
+			refs[rank] = append(refs[rank], refOf(block.Place(), i))
+			return nil
+		})
+	if err != nil || isOwn {
+		return 0, false, err
+	}
+	// The same sale is looked for among all lines before any similar one is taken.
+	for _, kind := range []records.Kind{records.None, f.layout.KindOf(outcome.Row)} {
+		for rank := range lines {
+			if i := f.layout.Pair(kind, lines[rank], []records.Line{*outcome})[0]; i != records.Unpaired {
+				return refs[rank][i], true, nil
+			}
+		}
+	}
+	return 0, false, nil
 }
 
 // first returns the time at which the table first received a row with this row's key. It returns 0
@@ -154,8 +199,7 @@ func (f *feedbackKeys) first(row schemas.Row) (int64, error) {
 	if !ok {
 		return 0, err
 	}
-	e, _, err := f.index.Find(key)
-	return e.First, err
+	return f.index.FirstSeen(key)
 }
 
 // note adds the key of a stored row to the key index. It does nothing if the row has no key.

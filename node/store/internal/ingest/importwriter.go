@@ -1,10 +1,13 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"choir.example/internal/data/growth"
@@ -12,7 +15,6 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/totals"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/present/format"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/table"
@@ -22,22 +24,23 @@ import (
 type fileWriter struct {
 	tx      *table.Tx
 	history *batchHistory
-	src     Source
+	src     *Source
 	file    stagedRows
+	in      incoming
 	gate    *forget.Gate
+	layout  *records.Layout
+	keys    *schemas.Keys // nil if the table has no key
 	// `part` is the split (training, validation or test) that receives all of the file's rows. If
 	// it is empty, the rows are divided among the splits, based on their keys or on the file's
 	// digest.
 	part   engine.Part
-	upsert *upsert // nil if the table has neither a key nor ReplaceGroups
+	origin engine.Origin
 
-	clock   *eventClock // nil unless the table is an event log
-	period  *filePeriod // nil unless the table is an event log that merges lines
-	days    *totals.Days
-	blocked blockedRows
-	owners  *table.GroupOwners
-
-	sheetWarnings []string // warnings about rows that a sheet may share with other sheets
+	clock     *eventClock // nil unless the table is an event log
+	days      *totals.Days
+	owners    *table.GroupOwners
+	histories *forget.Histories
+	filtered  bool // whether the file has rows for other nodes
 
 	baseSchema *schemas.Schema // the table's schema when the import started
 	// The `growth` field holds a copy of the schema, extended with the file's new categories, ids
@@ -47,7 +50,10 @@ type fileWriter struct {
 }
 
 // beginImport starts a transaction for a new import. The caller must close the returned writer.
-func (im *Importer) beginImport(src Source) (*fileWriter, error) {
+func (im *Importer) beginImport(src *Source) (*fileWriter, error) {
+	if err := src.check(); err != nil {
+		return nil, err
+	}
 	tx, err := im.beginFor(src.dry)
 	if err != nil {
 		return nil, err
@@ -61,33 +67,31 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 		tx.Abort()
 		return nil, err
 	}
-	from, growth := tx.Schema(), growth.New(tx.Schema())
-	tx.UseSchema(growth.Schema())
-	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, gate: tx.NewGate(records.Loose),
-		part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
-		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
-	f.file.to.Import.ByPeriod = src.hasDefaultSplit() && tx.SplitsByPeriod()
-	f.owners, f.clock = im.table.NewGroupOwners(tx.Schema()), im.newEventClock()
-	f.days = totals.NewDays(tx.Schema(), tx.Now())
+	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, part: engine.OnlyPart(shares),
+		origin: engine.NewOrigin(src.source()), baseSchema: tx.Schema(), growth: growth.New(tx.Schema())}
+	s := f.growth.Schema()
+	tx.UseSchema(s)
+	f.gate = tx.NewGate(src.source())
+	f.layout = records.NewLayout(s)
+	f.keys = schemas.NewKeys(s)
+	f.clock = im.newEventClock()
+	f.days = totals.NewDays(s, tx.Now())
+	f.owners = im.table.NewGroupOwners(s)
+	f.histories = forget.HistoriesOf(s)
+	f.file = stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}
+	f.in = incoming{row: f.file.row, absent: absentSets{shape: tx.Shape(), schema: s}}
+
+	staged := f.file.to.Import
+	staged.Source = strings.TrimSpace(src.System)
+	staged.ByKey = s.Keyed()
+	staged.ByPeriod = src.hasDefaultSplit() && tx.SplitsByPeriod()
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = math.MinInt64 // add raises it to the time of the newest row
-	}
-	if schemas.MergesFiles(tx.Schema()) {
-		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src, f.file.to.Report), tx.Schema().Keyed()
-		f.period = newFilePeriod(im.table, tx.Schema())
-		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.Schema(), tx.Shape())
-		// Ignore an error here. The saved format options are loaded again when the file is read,
-		// and the error is reported then.
-		earlier, _ := im.Dialect()
-		f.upsert.timeChanges.explainBy(src.CSV, tx.Schema().Zone(), earlier.Zone)
 	}
 	return f, nil
 }
 
 func (f *fileWriter) close() {
-	if f.upsert != nil {
-		f.upsert.close()
-	}
 	f.owners.Close()
 	f.tx.Abort()
 }
@@ -95,7 +99,6 @@ func (f *fileWriter) close() {
 // add stages one row, unless it is expired or blocked by a tombstone.
 func (f *fileWriter) add(line int, row schemas.Row) error {
 	f.clock.convert(row)
-	f.period.add(row)
 	f.days.Add(row)
 	if report := f.file.to.Report; report != nil {
 		report.AsOf = report.Newest(report.AsOf, row, f.file.to.Now)
@@ -104,40 +107,44 @@ func (f *fileWriter) add(line int, row schemas.Row) error {
 		return err
 	}
 	blocked := f.gate.Blocked
-	admitted := f.gate.Admit(row, "", f.src.timing())
+	admitted := f.gate.Admit(row, f.src.aliases(), f.src.timing())
 	f.file.count(admitted)
 	if f.gate.Blocked > blocked {
-		return f.noteBlocked(row)
+		return f.addWitness(row, true)
 	}
 	if !admitted {
 		return nil
 	}
-	if f.upsert == nil {
-		return f.file.add(row, f.part)
+	m := engine.Meta{Part: f.part, Aliases: f.src.aliases()}
+	engine.SetOrigin(&m, f.origin)
+	if f.keys != nil {
+		key, ok := table.RowKey(f.keys, row)
+		if !ok {
+			return errNoKey
+		}
+		m.Part = engine.PartOfHash(f.file.to.Import.Shares, key.High)
 	}
-	key, err := f.upsert.add(line, row, f.growth.Absent())
-	if err != nil {
-		return err
-	}
-	if f.upsert.keys == nil {
-		return f.file.add(row, f.part)
-	}
-	return f.file.add(row, engine.PartOfHash(f.file.to.Import.Shares, key.High))
+	// A history would keep the values of rows that are later replaced. Readers rebuild it.
+	f.histories.Empty(row)
+	f.in.note(line, f.growth.Absent())
+	f.in.period.add(f.layout, row)
+	return f.file.add(row, m)
 }
 
-// commit merges the staged rows and makes them visible, unless the table already has them all.
+var errNoKey = errors.New("the key is missing")
+
+// commit merges the staged rows into the table, and makes the result visible.
 func (f *fileWriter) commit(
 	ctx context.Context, digest string, skipped validate.Skipped,
 ) (Imported, error) {
-	r, done := f.file.to.Import, Imported{Added: f.file.rows, Skipped: skipped}
-	r.Digest, r.Skipped, r.ReadSettings = digest, skipped.Rows, f.src.readSettings()
-	r.Days = f.days.Spans()
-	if r.Sheet != "" {
-		r.Forms = sheetFormatOf(skipped, f.tx.Schema())
-	}
+	staged := f.file.to.Import
+	staged.Digest = digest
+	staged.Skipped = skipped.Rows
+	staged.ReadSettings = f.src.readSettings()
+	staged.Days = f.days.Spans()
+	done := Imported{Skipped: skipped}
 	err := f.file.finish(ctx)
 	if err == nil {
-		f.period.survey(ctx)
 		err = f.tx.Lock(ctx)
 	}
 	if err == nil {
@@ -147,131 +154,149 @@ func (f *fileWriter) commit(
 		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
 	}
 	schema := f.tx.Schema().Digest()
-	r.Time, r.Schema = f.tx.Now().UTC().Truncate(time.Second), hex.EncodeToString(schema[:])
-	r, old, err := f.merge(ctx, &done)
-	if err == nil {
-		err = f.validateMerged(&done)
-	}
-	if err == nil {
-		done.Erased, err = f.blocked.destroyCopies(ctx, skipped.Absent)
-	}
-	f.countWaiting(&done)
-	unchanged := done.Added+done.Replaced+done.Removed+done.Recognised+done.Named+done.Erased == 0 &&
-		!f.file.to.Report.HasChanges()
-	switch {
-	case err != nil:
+	staged.Schema = hex.EncodeToString(schema[:])
+	staged.Time = f.tx.Now().UTC().Truncate(time.Second)
+	staged.Order = f.tx.Base().NextOrder()
+
+	p, err := newPlanner(ctx, f.tx, f.src, &f.in, f.gate, skipped.Absent)
+	if err != nil {
 		return Imported{}, err
-	case unchanged && old != nil && done.PartialGroups == 0:
-		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
-		done.Skipped.Warnings = f.sheetWarnings
-		// The file was imported before and changes no rows. If the user gave new format options,
-		// return them to the caller anyway, because they apply to later files.
-		if f.src.hasNewSettings(old) {
-			done.Skipped.Dialect, done.Skipped.Notes = skipped.Dialect, skipped.Notes
-		}
-		return done, nil
-	case unchanged && f.src.readSettings().Settings == "":
-		// Do not save the format options that were detected in this file. The user gave no options,
-		// and the table already has all of the file's rows, so nothing new was learnt about the
-		// format.
-		skipped.Dialect, done.Skipped.Notes = nil, nil
 	}
-	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)
-	f.saveWarnings(r)
-	if unchanged {
-		f.tx.LogIdleFile(digest, true)
-	} else {
-		f.tx.LogFile(digest)
-	}
-	if err = saveDialect(f.tx, skipped); err == nil {
-		err = f.tx.Commit()
+	defer p.close()
+	r, err := f.merge(ctx, p, &done)
+	if err == nil {
+		err = f.validateMerged(p, &done)
 	}
 	if err != nil {
-		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
+		return Imported{}, err
 	}
-	if r != nil {
-		done.Import = r.Import
+	f.countWaiting(&done)
+	if err := f.save(p, r, &done); err != nil {
+		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
 	}
 	return done, nil
 }
 
-// merge merges the staged file into the table. It returns the import that holds the added rows, and
-// the earlier import of the same file. Either may be nil.
+// merge applies the plan to the table. It returns the record of the file's import, or nil if the
+// table keeps nothing of the file.
 func (f *fileWriter) merge(
-	ctx context.Context, done *Imported,
-) (added, old *engine.ImportRecord, err error) {
+	ctx context.Context, p *planner, done *Imported,
+) (r *engine.ImportRecord, err error) {
 	staged := f.file.to.Import
-	old = importOfFile(f.tx.Base(), staged.Digest, &f.src)
-	if err := f.blocked.compare(ctx, &f.file, old, done.Skipped.Absent); err != nil {
-		return nil, nil, err
+	p.report = f.file.to.Report
+	p.changed = newChangedValues(f.tx.Schema(), f.tx.Shape())
+	p.holder = staged.Order
+	if earlier := importOfFile(f.tx.Base(), staged.Digest, f.src); earlier != nil {
+		p.meetEarlier(earlier)
 	}
-	switch {
-	case f.upsert != nil && f.upsert.keys == nil:
-		added, err = f.mergeLines(ctx, old, done)
-	case f.upsert != nil:
-		added, err = f.upsert.mergeFile(ctx, &f.file, done)
-		if err == nil {
-			err = f.checkReimportedKeys(old, done)
-		}
-		if err == nil && old == nil {
-			old, err = f.checkKeyedSheet(done)
-		}
-	case staged.Sheet != "" && !isComplete(old):
-		return f.mergeSheet(ctx, old, done)
-	case old != nil && old.Lost > 0:
-		added, done.Added, err = restoreLostRows(ctx, f.tx, &f.file, old)
-		done.Unchanged, old = f.file.rows-done.Added, nil
-	default:
-		err = f.checkReimportedRows(ctx, old, done.Skipped)
-		if err == nil {
-			added, err = f.mergeKeyless(ctx, old, done)
-		}
+	blocked := f.gate.Blocked
+	if err := p.run(ctx); err != nil {
+		return nil, err
 	}
-	return added, old, err
+	done.Added = p.fresh
+	done.Replaced = p.replacements
+	done.Unchanged = p.pairs - p.replacements
+	done.Removed = p.removed.count()
+	done.Erased = p.erased.count()
+	if r, err = f.storeFresh(ctx, p); err != nil {
+		return nil, err
+	}
+	if r != nil {
+		r.Removes = r.Removes || done.Removed > 0
+	}
+	if err := markColumnsAdded(f.tx, done.Skipped.Absent); err != nil {
+		return nil, err
+	}
+	if err := p.blockErasedRecords(); err != nil {
+		return nil, err
+	}
+	if w := f.in.witnesses; w != nil {
+		f.tx.DropImport(w.to.Import.ID)
+	}
+	err = p.finish(ctx)
+	// The schema has grown by the values of rows that the planner then blocked.
+	if err == nil && f.gate.Blocked > blocked && len(done.Grown) > 0 {
+		done.Grown = nil
+		err = f.tx.PruneVocabulary(ctx)
+	}
+	return r, err
 }
 
-// mergeKeyless merges a staged file into a table that has no key column. `old` is the earlier
-// import of the same file content, or nil. The result is the import that holds the new rows, or nil
-// if there are no new rows. The transaction must hold the lock.
-func (f *fileWriter) mergeKeyless(
-	ctx context.Context, old *engine.ImportRecord, done *Imported,
-) (_ *engine.ImportRecord, err error) {
-	n := f.newOwnerBackfill(old, done.Skipped.Absent)
-	named, err := n.run(ctx)
-	if err != nil {
-		return nil, err
+// storeFresh adds the new rows to the file's import, and returns that. A file that adds no row has an
+// import too, if it keeps other rows from being deleted or shows days without sales.
+func (f *fileWriter) storeFresh(ctx context.Context, p *planner) (*engine.ImportRecord, error) {
+	staged := f.file.to.Import
+	if p.earlier != nil {
+		defer f.tx.DropImport(staged.ID)
+		return f.addToEarlier(ctx, p)
 	}
-	filled, err := f.backfillTexts(ctx, old, n.absent, n.paired)
-	if err != nil {
-		return nil, err
-	}
-	if old == nil && filled > 0 {
-		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("the texts of %s of %s were "+
-			"copied to stored rows with equal hashes and values. A new row that matched a stored row by "+
-			"coincidence was not added. To avoid such matches, give the table a key, or import exactly "+
-			"the same file as in the first import",
-			format.Count(filled, "row"), f.src.Name))
-	}
-	staged, known := f.file.to.Import, n.paired.count()
-	done.Named, done.Replaced, done.Added = done.Named+named, done.Replaced+filled, done.Added-known
-	if old != nil && named > 0 && done.Added > 0 && schemas.GroupIndex(f.tx.Schema()) >= 0 {
-		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("%s of %s matched no stored "+
-			"row; to store them with their groups, run choir data delete %s and import the file again",
-			format.Count(done.Added, "row"), f.src.Name, old.ID))
-	}
-	if old != nil || done.Added == 0 {
-		done.Added = 0
+	if p.fresh+p.pairs+len(p.removed) == 0 && !(f.filtered && staged.Days != nil) {
 		f.tx.DropImport(staged.ID)
 		return nil, nil
 	}
-	if known > 0 {
-		err = f.file.drop(n.paired)
+	if kept, err := p.keepStaged(&f.file); kept || err != nil {
+		return staged, err
 	}
-	if err == nil {
-		done.Overlap, err = checkOverlap(ctx, f.tx, &f.file, nil, n.absent, &f.src)
+	// Copying the new rows into full blocks avoids the many small ones that deleting the others would
+	// leave.
+	defer f.tx.DropImport(staged.ID)
+	to := f.file.newCopy()
+	return to.Import, p.appendFresh(ctx, to, func(_ int, m *engine.Meta) engine.Part { return m.Part })
+}
+
+// addToEarlier adds rows to the earlier import of the same file, in the splits that they had there.
+// Rows that were lost to damage also get their first arrival again, and no second privacy budget.
+func (f *fileWriter) addToEarlier(ctx context.Context, p *planner) (*engine.ImportRecord, error) {
+	if p.fresh+p.replacements+len(p.removed) == 0 && !p.adopted && !f.src.hasNewSettings(p.earlier) {
+		return nil, nil
 	}
-	if err == nil {
-		err = markColumnsAdded(f.tx, n.absent)
+	to := f.tx.AppendTo(p.earlier.ID)
+	r := to.Import
+	r.Source = f.file.to.Import.Source
+	r.Skipped = f.file.to.Import.Skipped
+	r.Days = f.file.to.Import.Days
+	if f.src.hasNewSettings(r) {
+		r.ReadSettings = f.src.readSettings()
 	}
-	return staged, err
+	if r.Lost > 0 && p.index == nil {
+		to.Now = r.Time.Unix()
+	}
+	r.Lost = 0
+	to.Report = f.file.to.Report
+	number := f.file.numbers()
+	return r, p.appendFresh(ctx, to, func(n int, _ *engine.Meta) engine.Part { return r.PartOf(number(n)) })
+}
+
+// save records the import in the table's log, and commits. r may be nil.
+func (f *fileWriter) save(p *planner, r *engine.ImportRecord, done *Imported) error {
+	read := done.Skipped
+	digest := f.file.to.Import.Digest
+	unchanged := done.Added+done.Replaced+done.Removed+done.Erased == 0 && !p.report.HasChanges()
+	// A file that changes nothing teaches nothing about the format, unless the user gave options.
+	if unchanged && f.src.readSettings().Settings == "" {
+		read.Dialect = nil
+		done.Skipped.Notes = nil
+	}
+	switch {
+	case unchanged && p.earlier != nil:
+		*done = Imported{Already: true, Unchanged: done.Unchanged,
+			Skipped: validate.Skipped{Notes: done.Skipped.Notes}}
+		r = cmp.Or(r, p.earlier)
+	case unchanged:
+		f.saveWarnings(r)
+		f.tx.LogIdleFile(digest, f.file.read > 0)
+	default:
+		f.saveWarnings(r)
+		f.tx.LogFile(digest)
+	}
+	if err := saveDialect(f.tx, read); err != nil {
+		return err
+	}
+	if err := f.tx.Commit(); err != nil {
+		return err
+	}
+	if r != nil {
+		done.Import = r.Import
+	}
+	return nil
 }

@@ -3,7 +3,6 @@ package ingest
 import (
 	"fmt"
 
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/table"
@@ -19,17 +18,11 @@ func (f *fileWriter) countWaiting(done *Imported) {
 	read := func(b *engine.Block, rows *engine.Rows) error { return tx.Read(b.Place, rows) }
 	w, _ := table.CountWaiting(tx.Schema(), tx.Blocks(), read, report.AsOf)
 	done.Matured, done.TableWaiting = report.Matured(), w.Rows
-	var text string
-	switch {
-	case !schemas.MergesFiles(tx.Schema()) && w.Rows > 0:
-		text = format.Count(w.Rows, "row") + " may never mature: "
-	case w.Unreported > 0:
-		text = fmt.Sprintf("%s lacks %s whose label delay has ended; ", f.src.Name,
-			format.Count(w.Unreported, "waiting row"))
-	default:
-		return
+	if w.Unreported > 0 {
+		done.Skipped.Warnings = append(done.Skipped.Warnings,
+			fmt.Sprintf("%s lacks %s whose label delay has ended; %s", f.src.Name,
+				format.Count(w.Unreported, "waiting row"), table.MaturityHint))
 	}
-	done.Skipped.Warnings = append(done.Skipped.Warnings, text+table.MaturityHint(tx.Schema()))
 }
 
 // waitingText describes the effects of the label delay, as a suffix for the import summary.

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -32,6 +33,8 @@ type planner struct {
 	gate   *forget.Gate
 	layout *records.Layout
 	hasher *rowHasher          // of the columns that the file has
+	absent []string            // the columns that all incoming rows lack
+	now    int64               // Unix time
 	report *engine.LabelReport // nil if no row can wait
 	index  *table.KeyIndex     // nil if the table has no key
 
@@ -51,6 +54,9 @@ type planner struct {
 	// holder is the ImportRecord.Order that repeated rows gain. It is 0 for a batch.
 	holder uint64
 
+	allValues *rowHasher
+	isErased  table.Predicate // created on first use
+
 	*matches
 	effects
 	// replaced, if not nil, is called for each stored row whose values change.
@@ -64,7 +70,6 @@ type planner struct {
 type matches struct {
 	settled bitset // the incoming rows that are not added, and the witnesses that have a partner
 	fresh   int    // number of admitted rows that are not settled
-	blocked int    // number of admitted rows that belong to erased records after all
 	pairs   int    // number of admitted rows that have a stored partner
 
 	paired  rowSet         // the stored rows that admitted rows repeat
@@ -81,8 +86,9 @@ type matches struct {
 	// sourcedPairs counts the pairs whose stored row is not loose, and pairedDays has their days.
 	sourcedPairs int
 	pairedDays   dayRange
-	// ambiguous is true if the file overlaps an import, but equal rows do not show which rows.
-	ambiguous bool
+	// ambiguous is an import that the file overlaps, although equal rows do not show where. It is
+	// usually nil.
+	ambiguous *engine.ImportRecord
 
 	// customers holds the record's line for each new row that takes its customer from there.
 	customers map[int]*records.Line
@@ -113,8 +119,9 @@ func newPlanner(
 	s := tx.Schema()
 	p := &planner{tx: tx, src: src, in: in, gate: gate, layout: records.NewLayout(s),
 		source: src.source(), onlyAdds: src.batch || schemas.IsEventLog(s),
-		corrections: newCorrections(tx),
-		hasher:      newRowHasher(s, func(c *schemas.Column) bool { return !isAmong(absent, c) })}
+		corrections: newCorrections(tx), absent: absent, now: tx.Now().Unix(),
+		allValues: newRowHasher(s, func(*schemas.Column) bool { return true }),
+		hasher:    newRowHasher(s, func(c *schemas.Column) bool { return !isAmong(absent, c) })}
 	if k := schemas.GroupIndex(s); k >= 0 && !s.Keyed() && slices.Contains(absent, s.Columns[k].Name) {
 		p.layout = p.layout.UpTo(records.Day)
 	}
@@ -160,7 +167,7 @@ func (p *planner) run(ctx context.Context) error {
 	if err := p.match(ctx, p.exports == records.Rows); err != nil {
 		return err
 	}
-	if err := p.blockErasedSales(); err != nil {
+	if err := cmp.Or(p.dropRemovedSince(), p.blockErasedSales()); err != nil {
 		return err
 	}
 	if err := p.updateUnequal(ctx); err != nil {

@@ -3,7 +3,6 @@ package ingest
 import (
 	"sync"
 
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 )
 
@@ -13,7 +12,7 @@ func (im *Importer) fileValidator() *validate.Review {
 	sn := im.table.Snapshot()
 	defer sn.Close()
 	past, _ := columnHistory(sn)
-	review := &validate.Review{Past: past, Keyed: schemas.MergesFiles(sn.State().Schema)}
+	review := &validate.Review{Past: past, Strict: true, Keyed: true}
 	review.Newest, review.Daily = newestTime(sn)
 	return review
 }
@@ -30,22 +29,12 @@ func (src *Source) withoutTotals(skipped validate.Skipped) validate.Skipped {
 
 // validateMerged runs the checks that need to know which rows the file adds and replaces. It
 // rejects the file, or adds to its warnings.
-func (f *fileWriter) validateMerged(done *Imported) (err error) {
+func (f *fileWriter) validateMerged(p *planner, done *Imported) error {
 	review, asIs := f.src.CSV.Review, f.src.CSV.AsIs
 	if review == nil {
 		return nil
 	}
-	var all []validate.Warning
-	if u := f.upsert; u != nil {
-		all = append(u.validateKey(), u.reusedGroups...)
-		if !u.mostlyNew() {
-			all = append(all, u.changed.validate(review, asIs)...)
-		}
-		if err := u.findLines(all); err != nil {
-			return err
-		}
-	}
-	all = append(all, review.Held...)
+	all := append(p.validateChanges(), review.Held...)
 	for i, d := range all {
 		if place := f.src.CSV.Place; place != nil && *place != nil && d.Line > 0 {
 			all[i].Part, all[i].Line = (*place)(d.Line)

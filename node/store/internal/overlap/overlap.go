@@ -14,7 +14,6 @@ package overlap
 
 import (
 	"math"
-	"slices"
 
 	"choir.example/node/store/internal/sorter"
 )
@@ -44,7 +43,6 @@ const (
 	// of the row's hash. The lower 32 bits hold an index into Finder.sides, which identifies the
 	// file or import that the row came from.
 	wordRest = 1
-	wordRef  = 2
 )
 
 // New returns a Finder for the given number of imports. It may create temporary files in dir. The
@@ -63,9 +61,8 @@ func (f *Finder) Close() {
 const File = -1
 
 // Add adds the next row of the file or of an import. The first argument is the import's index, or
-// the constant File for a row of the file. The last argument is a reference to the row, which
-// Finder.Pairs passes to its callback.
-func (f *Finder) Add(of int, h Hash, ref uint64) error {
+// the constant File for a row of the file.
+func (f *Finder) Add(of int, h Hash) error {
 	s, number := &f.sides[of+1], uint64(of+1)
 	s.rows++
 	if s.window == nil {
@@ -76,7 +73,7 @@ func (f *Finder) Add(of int, h Hash, ref uint64) error {
 			return err
 		}
 	}
-	return f.rows.Add(sorter.Record{h[0], h[1]<<32 | number, ref})
+	return f.rows.Add(sorter.Record{h[0], h[1]<<32 | number})
 }
 
 // Verdict is the result of comparing the file with one import.
@@ -86,9 +83,9 @@ type Verdict struct {
 	// Distinct is true if no row occurs twice within the file, and no row occurs twice within the
 	// import.
 	Distinct bool
-	// Majority is true if Equal is at least half the number of rows in the file or in the import,
-	// whichever has fewer.
-	Majority bool
+	// Ambiguous is true if the file overlaps only a part of the import, and at least one of its new rows
+	// can be expected to equal a row of the other part. Equal rows then do not show which rows are new.
+	Ambiguous bool
 }
 
 // Judge compares the file with each import, and returns one Verdict per import.
@@ -110,8 +107,7 @@ func (f *Finder) Judge() ([]Verdict, error) {
 		// This is the probability that a random pair of rows has one row from the file and one from
 		// the import.
 		share := 2 * n * m / ((n + m) * (n + m - 1))
-		v := Verdict{Equal: int(t.equal), Distinct: t.repeated+rows[0].repeated == 0,
-			Majority: t.equal >= min(n, m)/2}
+		v := Verdict{Equal: int(t.equal), Distinct: t.twins+rows[0].twins == 0}
 		luck, long := chance(t.across, t.within+rows[0].within, share), stretches[i+1]
 		v.Overlaps = luck < 1e-6 ||
 			// If there are no duplicate rows within the file or within the import, accept weaker
@@ -120,6 +116,8 @@ func (f *Finder) Judge() ([]Verdict, error) {
 			// The file and the import have exactly the same rows, possibly in a different order.
 			t.equal == n && n == m && t.values >= 8 ||
 			long.across*(1-share) > 8*(long.within+stretches[0].within)*share
+		equalByChance := (t.twins + rows[0].twins) / max(n*(n-1)/2+m*(m-1)/2, 1)
+		v.Ambiguous = v.Overlaps && max(n-t.equal, 1)*(m-t.equal)*equalByChance >= 1
 		verdicts[i] = v
 	}
 	return verdicts, nil
@@ -147,7 +145,7 @@ func chance(across, within, share float64) float64 {
 // tally holds the counts for comparing the new file with one earlier import. It counts distinct
 // hashes, either of single rows or of sequences of consecutive rows. There is one tally per import,
 // and an extra tally for the new file. The extra tally uses only the fields `within` and
-// `repeated`.
+// `twins`.
 type tally struct {
 	// across is the number of hashes that occur exactly once in the file and exactly once in the
 	// import.
@@ -159,10 +157,9 @@ type tally struct {
 	// The file's tally is shared by all imports, so it counts every hash that occurs twice in the
 	// file. If such a hash also occurs in an import, that import's tally subtracts 1 to cancel it.
 	within float64
-	// repeated is the number of hashes that occur more than once in this tally's own file or
-	// import.
-	repeated float64
-	values   float64 // number of hashes that occur in both the file and the import
+	// twins is the number of pairs of equal hashes within this tally's own file or import.
+	twins  float64
+	values float64 // number of hashes that occur in both the file and the import
 	// equal is the number of one-to-one matches between the file and the import. For example, a
 	// hash that occurs 3 times in the file and 2 times in the import gives 2 matches.
 	equal float64
@@ -178,9 +175,7 @@ func (f *Finder) count(records *sorter.Sorter) ([]tally, error) {
 	end := func() {
 		side := uint32(last[wordRest])
 		t := &tallies[side]
-		if n > 1 {
-			t.repeated++
-		}
+		t.twins += n * (n - 1) / 2
 		if n == 2 && inFile == 0 {
 			t.within++
 		}
@@ -214,37 +209,4 @@ func (f *Finder) count(records *sorter.Sorter) ([]tally, error) {
 
 func sameValue(a, b *sorter.Record) bool {
 	return a[wordHash] == b[wordHash] && a[wordRest]>>32 == b[wordRest]>>32
-}
-
-// Pairs matches rows of the file with equal rows of the chosen imports. For each pair, it calls
-// `do` with the references that were passed to Finder.Add for the two rows. Each row is in at most
-// one pair. Earlier imports are matched first. Among equal rows of the file, those with lower
-// references are matched first.
-//
-// Pairs returns the number of imported rows that equal a row of the file but remain unpaired. It
-// keeps only one group of equal rows in memory at a time.
-func (f *Finder) Pairs(chosen []bool, do func(file, imported uint64) error) (left int, err error) {
-	var last sorter.Record
-	var waiting []uint64
-	next := 0
-	err = f.rows.Each(func(r *sorter.Record) error {
-		if !sameValue(r, &last) {
-			last, waiting, next = *r, waiting[:0], 0
-		}
-		switch side := uint32(r[wordRest]); {
-		case side == 0:
-			waiting = append(waiting, r[wordRef])
-		case !chosen[side-1] || len(waiting) == 0:
-		case next == len(waiting):
-			left++
-		default:
-			if next == 0 {
-				slices.Sort(waiting)
-			}
-			next++
-			return do(waiting[next-1], r[wordRef])
-		}
-		return nil
-	})
-	return left, err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/engine"
@@ -158,16 +157,20 @@ func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 // remaining rows, it clears the history columns that may contain values of the removed rows. It also
 // removes their logged predictions, and any others that the predicate selects.
 //
-// An import that becomes empty is removed too. However, an import that has lost rows to damage is
-// kept, because those rows may still be restored.
+// An import of whose rows none remains is removed too.
 func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
+	return pass.removeRowsIn(pass.Blocks(), gone)
+}
+
+func (pass *RowPass) removeRowsIn(blocks []*engine.Block, gone Predicate) (removed int, err error) {
 	histories, err := pass.historiesWith(gone)
 	if err != nil {
 		return 0, err
 	}
-	var touched []string
+	touched := map[uint64]bool{}
+	orders := ordersByID(pass.Imports())
 	logged := pass.newPredictionRemoval()
-	err = pass.EachBlock(pass.Blocks(), func(b *engine.Block, rows *engine.Rows) error {
+	err = pass.EachBlock(blocks, func(b *engine.Block, rows *engine.Rows) error {
 		before := rows.Len()
 		rows.DeleteFunc(func(i int) bool {
 			if !gone(rows.Row(i), &rows.Meta[i]) {
@@ -180,22 +183,54 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 		if !blankHistories(histories, rows, 0) && rows.Len() == before {
 			return nil
 		}
-		if rows.Len() == 0 && !slices.Contains(touched, b.ImportID) {
-			touched = append(touched, b.ImportID)
+		touched[orders[b.ImportID]] = true
+		for origin := range b.Origins() {
+			for _, order := range origin.Imports(orders[b.ImportID]) {
+				touched[order] = true
+			}
 		}
 		return pass.Rewrite(rows)
 	})
 	if err != nil {
 		return 0, err
 	}
-	left := pass.Blocks()
-	for _, id := range touched {
-		hasRows := slices.ContainsFunc(left, func(b *engine.Block) bool { return b.ImportID == id })
-		if !hasRows && pass.EditImport(id).Lost == 0 {
-			pass.DropImport(id)
-		}
-	}
+	pass.dropUnusedImports(touched)
 	return removed, logged.finish(gone, removed > 0)
+}
+
+// DestroyAt makes the commit destroy some rows of the given blocks, as DestroyRows does. It usually
+// reads no other blocks.
+func (tx *Tx) DestroyAt(ctx context.Context, places []uint64, gone func(place uint64, i int) bool) error {
+	var blocks []*engine.Block
+	var rows engine.Rows
+	words := tx.prunableWords()
+	words.AssumeAllUsed()
+	for _, place := range places {
+		if err := cmp.Or(ctx.Err(), tx.Read(place, &rows)); err != nil {
+			return err
+		}
+		for i := range rows.Meta {
+			if gone(place, i) {
+				rows.Meta[i].Hidden |= HiddenObsolete
+				words.Doubt(rows.Row(i))
+			}
+		}
+		if err := tx.Hide(&rows); err != nil {
+			return err
+		}
+		blocks = append(blocks, tx.Block(place))
+	}
+	if tx.Schema().Gathers() { // any row's history may repeat a value
+		blocks = tx.Blocks()
+	}
+	tx.Destroy()
+	pass := tx.NewPass(ctx)
+	_, err := pass.removeRowsIn(blocks,
+		func(_ schemas.Row, m *engine.Meta) bool { return m.Hidden&HiddenObsolete != 0 })
+	if err != nil {
+		return err
+	}
+	return tx.prune(ctx, words)
 }
 
 // DestroyRows removes the rows that the predicate selects, along with the vocabulary entries that

@@ -1,0 +1,73 @@
+package ingest
+
+import (
+	"slices"
+
+	"choir.example/internal/data/records"
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+)
+
+// The gate blocks a row by its customer or by its record. This file has what needs the result of
+// pairing, or may be done only if the file is accepted.
+
+// blockErasedSales drops the new rows without ids and customers that stand for erased rows. A row that
+// still names the erased customer uses up the tombstone of its sale first.
+func (p *planner) blockErasedSales() error {
+	if !p.gate.HasTombstones() || p.layout.Kind() == records.Key {
+		return nil
+	}
+	isSale := func(row schemas.Row) bool { return !p.layout.KindOf(row).HasID() }
+	err := p.eachBlocked(func(row schemas.Row) error {
+		if isSale(row) && p.layout.HasCustomer(row) {
+			p.gate.BlocksSale(row, p.tx.Schema())
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return p.eachFresh(func(n int, row schemas.Row, _ *engine.Meta) error {
+		if isSale(row) && p.layout.LacksCustomer(row) && p.gate.BlocksSale(row, p.tx.Schema()) {
+			p.settle(n)
+		}
+		return nil
+	})
+}
+
+// blockErasedRecords adds tombstones for the records in which the file names an erased customer. The
+// erasure knew only those that were stored with the name.
+func (p *planner) blockErasedRecords() error {
+	const batchRows = 1 << 12
+	var rows []schemas.Row
+	err := p.eachBlocked(func(row schemas.Row) (err error) {
+		if !p.layout.KindOf(row).HasID() {
+			return nil
+		}
+		if rows = append(rows, slices.Clone(row)); len(rows) == batchRows {
+			err = p.tx.BlockRecords(p.source, rows)
+			rows = rows[:0]
+		}
+		return err
+	})
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	return p.tx.BlockRecords(p.source, rows)
+}
+
+func (p *planner) eachBlocked(do func(schemas.Row) error) error {
+	for n := p.in.count; n < p.in.total(); n++ {
+		if !p.in.isBlocked(n) {
+			continue
+		}
+		line, err := p.in.line(n)
+		if err == nil {
+			err = do(line.Row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
