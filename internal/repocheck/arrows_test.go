@@ -105,7 +105,7 @@ var layers = map[string][]string{
 	"coordinator":          shared,
 	"node/store":           {"internal", "model", "privacy"},
 	"node/inference": sharedAnd("node/store", "node/internal/historycache",
-		"node/internal/openai", "node/internal/recorder"),
+		"node/internal/httptoken", "node/internal/openai", "node/internal/recorder"),
 	"node/internal":      sharedAnd("node/store", "node/inference"),
 	"node":               shared,
 	"simulate/attack":    {},

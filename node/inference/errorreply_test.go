@@ -44,3 +44,11 @@ func TestErrorsCrossTheSocket(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCommandsGetTheHintOfAnError(t *testing.T) {
+	err := fmt.Errorf("n1: %w", usererr.WithHint(store.ErrNoTable, "create it"))
+	got, ok := errors.AsType[*usererr.Hinted](NewCommandErrorReply(err).Err())
+	if !ok || got.Hint != "create it" || !errors.Is(got, store.ErrNoTable) {
+		t.Errorf("%v, %v", got, ok)
+	}
+}
