@@ -38,8 +38,8 @@ func (s *Server) startRecording(m *release, p *prediction, grown *schemas.Schema
 	}
 	if schemas.HasTotals(b.Schema) {
 		m.historyFeatures.recordTotals(&b)
-	} else if b.Table.Keyed() {
-		s.recordRows(&b, m, p, grown)
+	} else {
+		s.recordRows(&b, m, p)
 	}
 	if b.Rows == nil {
 		return nil
@@ -49,13 +49,15 @@ func (s *Server) startRecording(m *release, p *prediction, grown *schemas.Schema
 }
 
 // recordRows completes a batch whose predictions are for rows of the table.
-func (s *Server) recordRows(b *predictionlog.Batch, m *release, p *prediction, grown *schemas.Schema) {
+func (s *Server) recordRows(b *predictionlog.Batch, m *release, p *prediction) {
 	b.Rows = s.rowsForStore(p, b.Table)
 	if b.Rows == nil {
 		return
 	}
-	if grown == nil {
-		restoreKeys(b, p)
+	sent, _ := unpackRawInputs(p.rawInputs) // they have just been packed
+	restoreKeys(b, sent)
+	for i, aliases := range aliasesByRow(sent) {
+		b.Entries[i].Aliases = aliases
 	}
 	m.historyFeatures.record(b.Entries)
 	for k := range b.Schema.Columns {
@@ -83,11 +85,10 @@ func (h *historyFeatures) recordTotals(b *predictionlog.Batch) {
 
 // restoreKeys puts back the parts of a key that are new to the table, such as a product or a high
 // line number. Parsing has replaced them.
-func restoreKeys(b *predictionlog.Batch, p *prediction) {
-	if p.rawInputs == nil {
+func restoreKeys(b *predictionlog.Batch, sent []rawInput) {
+	if len(sent) == 0 {
 		return
 	}
-	sent, _ := unpackRawInputs(p.rawInputs) // they have just been packed
 	g := growth.New(b.Table)
 	for _, v := range sent {
 		k := schemas.ColumnIndex(b.Table, v.Column)
