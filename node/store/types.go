@@ -145,6 +145,9 @@ var (
 	// splits based on the digest of the whole file, so adding one row could change the split of
 	// every other row.
 	ErrUnstableSplit = table.ErrUnstableSplit
+	// ErrRemovesRows means that private jobs cannot use the table, because a file may have removed
+	// rows.
+	ErrRemovesRows = table.ErrRemovesRows
 
 	// ErrNotImported is wrapped by every error that an import returns.
 	ErrNotImported = ingest.ErrNotImported

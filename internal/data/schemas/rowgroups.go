@@ -16,19 +16,6 @@ func GroupIndex(s *Schema) int {
 	return -1
 }
 
-// CanReplaceGroups reports whether ReplaceGroups would have an effect. Without a key, rows are
-// recognised by their time, or by a group that is not simply their customer.
-func CanReplaceGroups(s *Schema) bool {
-	return !s.Keyed() && slices.ContainsFunc(s.Columns,
-		func(c Column) bool { return c.Kind == Time || c.Group && !c.Owner })
-}
-
-// MergesLines reports whether ReplaceGroups is in effect. s may be nil.
-func MergesLines(s *Schema) bool { return s != nil && s.ReplaceGroups && CanReplaceGroups(s) }
-
-// MergesFiles reports whether a table recognises the stored rows that a file repeats. s may be nil.
-func MergesFiles(s *Schema) bool { return s != nil && s.Keyed() || MergesLines(s) }
-
 // CouplesGroups reports whether one row of a file can change the other rows of its group. Without a
 // key, an import pairs the lines of an order with each other. A group that is the customer is no
 // order.

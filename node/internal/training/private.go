@@ -124,7 +124,7 @@ func unusable(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, store.ErrUnstableSplit):
+	case errors.Is(err, store.ErrUnstableSplit), errors.Is(err, store.ErrRemovesRows):
 		return refusal.New(err.Error(), reasons.UnstableSplit)
 	case errors.Is(err, examples.ErrNoKey):
 		return refusal.New(err.Error(), reasons.NoKey)
