@@ -136,7 +136,8 @@ func (s *shop) want(t *table.Table, numbers string) {
 	for _, row := range slices.Concat(rows, more, held) {
 		got = append(got, row[at])
 	}
-	if slices.Sort(got); fmt.Sprint(got) != "["+numbers+"]" {
+	slices.Sort(got)
+	if fmt.Sprint(got) != "["+numbers+"]" {
 		s.t.Errorf("table %s has the rows %v, want %s", t.Schema().Name, got, numbers)
 	}
 }
@@ -248,6 +249,15 @@ func TestEachErasedSaleBlocksOneEqualRow(t *testing.T) {
 	s.wantAdmitted(sales, north, "ann/1/0/1 /1/0/1 /1/0/1", "/1/0/1")
 	s.erase("bob")
 	s.wantAdmitted(sales, north, four, "/1/0/1")
+}
+
+func TestAnErasedSaleWithoutATimeBlocksNoRequest(t *testing.T) {
+	s := newShop(t)
+	sales := s.table("sales", asInput)
+	s.add(sales, north, "ann/1//1 ann/1/0/1")
+	s.erase("ann")
+	s.wantAdmitted(sales, north, "/1//1 /1/0/1", "")
+	s.wantAdmitted(sales, records.Loose, "/1//1 /1/0/1", "/1//1")
 }
 
 func TestAnImportBlocksTheFurtherRecordsOfAnErasedCustomer(t *testing.T) {

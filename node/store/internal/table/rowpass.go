@@ -169,14 +169,14 @@ func (pass *RowPass) removeRowsIn(blocks []*engine.Block, gone Predicate) (remov
 	}
 	touched := map[uint64]bool{}
 	orders := ordersByID(pass.Imports())
-	logged := pass.newPredictionRemoval()
+	logged := pass.SearchPredictions()
 	err = pass.EachBlock(blocks, func(b *engine.Block, rows *engine.Rows) error {
 		before := rows.Len()
 		rows.DeleteFunc(func(i int) bool {
 			if !gone(rows.Row(i), &rows.Meta[i]) {
 				return false
 			}
-			logged.noteRemoved(rows.Row(i))
+			logged.Add(rows.Row(i), rows.Meta[i].Aliases)
 			return true
 		})
 		removed += before - rows.Len()
@@ -195,7 +195,7 @@ func (pass *RowPass) removeRowsIn(blocks []*engine.Block, gone Predicate) (remov
 		return 0, err
 	}
 	pass.dropUnusedImports(touched)
-	return removed, logged.finish(gone, removed > 0)
+	return removed, pass.removePredictions(gone, logged, removed > 0)
 }
 
 // DestroyAt makes the commit destroy some rows of the given blocks, as DestroyRows does. It usually
