@@ -6,7 +6,6 @@ import (
 	"io"
 	"math"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -413,7 +412,7 @@ func TestDraftFindsSettings(t *testing.T) {
 		}), readers.CSV{Missing: "?"}},
 	} {
 		if d := datatest.DraftFor(t, c.text,
-			infer.DraftOptions{Label: "y", Assume: true}); !reflect.DeepEqual(d.How, c.want) {
+			infer.DraftOptions{Label: "y", Assume: true}); d.How != c.want {
 			t.Errorf("%s: %+v, want %+v", name, d.How, c.want)
 		}
 	}

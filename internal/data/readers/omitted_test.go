@@ -30,7 +30,7 @@ func shopSales() *schemas.Schema {
 // omittedIn reads a file, and returns the reason and the values of each omitted row.
 func omittedIn(s *schemas.Schema, file string, how readers.CSV) (all []string, err error) {
 	how.Growth = growth.New(s)
-	how.Omitted = func(row schemas.Row, why readers.Omission) error {
+	how.Omitted = new(func(row schemas.Row, why readers.Omission) error {
 		text := []string{"open", "bad", "filtered"}[why]
 		for k, c := range how.Growth.Schema().Columns {
 			switch {
@@ -46,7 +46,7 @@ func omittedIn(s *schemas.Schema, file string, how readers.CSV) (all []string, e
 		}
 		all = append(all, text)
 		return nil
-	}
+	})
 	_, err = readers.Format("").Read(strings.NewReader(file), "sales", s, how,
 		func(int, schemas.Row) error { return nil })
 	if colours := how.Growth.Schema().Columns[1].Categories; len(colours) > 1 {

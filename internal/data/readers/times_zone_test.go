@@ -3,7 +3,6 @@ package readers_test
 import (
 	"bytes"
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -62,7 +61,7 @@ func TestATimeHasOneMeaning(t *testing.T) {
 			c.warns == "" && strings.Contains(warned, "hours") {
 			t.Errorf("%+v: read %s, zone %q, warnings %q, error %v", c, read, got.Zone, warned, err)
 		}
-		if !reflect.ValueOf(c.how).IsZero() {
+		if c.how != (readers.CSV{}) {
 			continue
 		}
 		rows, err := s.RowsFromInputs(1, func(yield func(string, []any) bool) { yield("at", []any{c.at}) })

@@ -40,6 +40,24 @@ func readLines(t *testing.T, schema string, change, from int) *File {
 	return f
 }
 
+func TestQuietShopIsScoredUntilTheFileEnds(t *testing.T) {
+	text := "at,item,brand,price,offer,sold,shop\n"
+	for day := range 41 {
+		text += dateOf(day) + ",tea,b,1,false,9,busy\n"
+		if day < 35 {
+			text += dateOf(day) + ",tea,b,1,false,1,kiosk\n"
+		}
+	}
+	s, _ := readJob(t, strings.Replace(linesSchema, "grow:", "ignore: [shop], grow:", 1), "")
+	f, err := Read(Source{File: strings.NewReader(text), Schema: s, NodesBy: "shop", From: dateOf(20)})
+	must(t, err)
+	for node, own := range f.periods[len(f.periods)-1].totals {
+		if n := len(own.queries); n == 0 || own.queries[n-1].Row[0] != dateOf(40) {
+			t.Errorf("node %d has no total on the last day", node)
+		}
+	}
+}
+
 func TestTotalsReadNothingAfterTheirOrigin(t *testing.T) {
 	const change = 30
 	same, changed := readLines(t, linesSchema, 99, 20), readLines(t, linesSchema, change, 20)

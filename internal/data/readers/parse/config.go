@@ -84,8 +84,9 @@ type Config struct {
 	// in lower case if that is an e-mail address with capitals, and is empty otherwise.
 	Aliases *records.Aliases `json:"-"`
 	// Omitted, if not nil, receives the rows of the file that are not delivered. The row is valid only
-	// during the call. Its categories are numbered as in Growth at that moment.
-	Omitted func(row schemas.Row, why Omission) error `json:"-"`
+	// during the call. Its categories are numbered as in Growth at that moment. It is a pointer so
+	// that programs can compare options with ==.
+	Omitted *func(row schemas.Row, why Omission) error `json:"-"`
 	// Place is an optional output that is set if the input is a directory of Parquet files. Lines
 	// are numbered consecutively across those files. The parser stores in *Place a function that
 	// converts such a line number to a file name and a line within that file.

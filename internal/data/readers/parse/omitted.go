@@ -52,7 +52,7 @@ func (f *rowReader) omitted() *omissions {
 	}
 	config := f.fields.config
 	config.Texts = nil
-	o := &omissions{report: config.Omitted, schema: f.schema, places: f.places, main: &f.fields,
+	o := &omissions{report: *config.Omitted, schema: f.schema, places: f.places, main: &f.fields,
 		fields: newFieldParser(config, f.schema), time: -1, lastTime: math.NaN()}
 	o.fields.noHints = true
 	o.blank = make(schemas.Row, f.places[len(f.schema.Columns)])
@@ -80,7 +80,7 @@ func (f *rowReader) omitOpen(row schemas.Row) error {
 		return nil
 	}
 	f.publish(f.rowInfo())
-	return report(row, OmittedOpen)
+	return (*report)(row, OmittedOpen)
 }
 
 // omitBad reports the current line. The schema must have no uncommitted growth.

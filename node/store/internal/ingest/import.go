@@ -112,7 +112,7 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 	src.CSV.Review = im.fileValidator()
 	in := NewInput(ctx, r, &src)
 	return im.importRows(ctx, &src, func(f *fileWriter) (validate.Skipped, error) {
-		src.CSV.Omitted = f.omit
+		src.CSV.Omitted = new(f.omit)
 		skipped, err := im.readRows(in, f.growth, f.add)
 		if err == nil { // the digest must also cover any bytes after the last row
 			_, err = io.Copy(io.Discard, in)

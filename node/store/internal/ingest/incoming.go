@@ -145,8 +145,8 @@ func (f *fileWriter) omit(row schemas.Row, why readers.Omission) error {
 		f.in.unread.add(f.layout, row)
 		return nil
 	}
-	f.days.Add(row)
 	if why == readers.OmittedFiltered {
+		f.days.Add(row) // an open row awaits its quantity, so its day is not known to have no sales
 		f.filtered = true
 		f.in.period.add(f.layout, row)
 		return nil
