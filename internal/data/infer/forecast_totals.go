@@ -3,6 +3,7 @@ package infer
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -43,7 +44,7 @@ func (f *forecast) fitTotals(d *Draft) (sparse bool) {
 }
 
 // sum returns the totals by series and step. It also counts the steps from each series' first row to
-// its node's last.
+// the last of its file.
 func (f *forecast) sum(s *schemas.Schema) (sums map[[2]int]float64, steps int) {
 	sums = map[[2]int]float64{}
 	nodes, at, first, last := f.nodeIDs(), f.steps(s), map[[2]int32]int{}, map[int32]int{}
@@ -54,6 +55,12 @@ func (f *forecast) sum(s *schemas.Schema) (sums map[[2]int]float64, steps int) {
 		sums[[2]int{int(f.ids[i]), at[i]}] += x
 		id := [2]int32{nodes[i], f.ids[i]}
 		first[id], last[id[0]] = min(cmp.Or(first[id], at[i]), at[i]), max(last[id[0]], at[i])
+	}
+	if len(f.files) == 1 && len(last) > 1 { // the shops of a combined file end together
+		end := slices.Max(slices.Collect(maps.Values(last)))
+		for node := range last {
+			last[node] = end
+		}
 	}
 	for id, from := range first {
 		steps += last[id[0]] - from + 1
