@@ -21,9 +21,11 @@ const rowsPerRecurrence = 500
 // setSaleNumber gives a dated schema without a key or a group its likeliest number as the group. A
 // purchase log gets none, because it would turn each line into a basket.
 func (c *collection) setSaleNumber(all *drafter, out *Draft) {
-	s, when := out.Schema, all.timeColumn()
-	if c.choices.Group != "" || c.group != "" || c.events || s.Baskets || s.Keyed() ||
-		all.rows < minKeyRows || when == nil || when.clock || schemas.ColumnIndex(s, when.name) < 0 {
+	s := out.Schema
+	when := all.timeColumn()
+	decided := c.choices.Key != nil || c.choices.Group != "" || c.group != "" || s.Keyed()
+	dated := when != nil && !when.clock && schemas.ColumnIndex(s, when.name) >= 0
+	if decided || !dated || c.events || s.Baskets || all.rows < minKeyRows {
 		return
 	}
 	var best *sharedColumn

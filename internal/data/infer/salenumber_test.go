@@ -79,8 +79,10 @@ func TestNumberOfASaleBecomesTheGroup(t *testing.T) {
 			}
 		}
 	}
-	d, err := partyDraft(tillLines("transaction", phone), "paid", Choices{Group: None})
-	if err != nil || schemas.GroupIndex(d.Schema) >= 0 {
-		t.Errorf("with --group none: %v", err)
+	for flag, choices := range map[string]Choices{"group": {Group: None}, "key": {Key: []string{None}}} {
+		d, err := partyDraft(tillLines("transaction", phone), "paid", choices)
+		if err != nil || schemas.GroupIndex(d.Schema) >= 0 {
+			t.Errorf("--%s none left a group, or failed: %v", flag, err)
+		}
 	}
 }
