@@ -188,6 +188,9 @@ func (f *fileWriter) merge(
 	p.holder = staged.Order
 	if earlier := importOfFile(f.tx.Base(), staged.Digest, f.src); earlier != nil {
 		p.meetEarlier(earlier)
+		if err := f.tx.NoteRepeated(earlier); err != nil {
+			return nil, err
+		}
 	}
 	blocked := f.gate.Blocked
 	if err := p.run(ctx); err != nil {
@@ -292,8 +295,10 @@ func (f *fileWriter) save(p *planner, r *engine.ImportRecord, done *Imported) er
 	if err := saveDialect(f.tx, read); err != nil {
 		return err
 	}
-	if err := f.tx.Commit(); err != nil {
-		return err
+	if !f.tx.IsEmpty() {
+		if err := f.tx.Commit(); err != nil {
+			return err
+		}
 	}
 	if r != nil {
 		done.Import = r.Import
