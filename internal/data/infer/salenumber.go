@@ -10,9 +10,9 @@ import (
 )
 
 // Without an id, an import knows a row only by its day and its values, so it cannot tell a repeated
-// sale from an equal one. A draft that has no id therefore takes any number that belongs to one sale,
-// whatever its name. The number becomes the group, and never the key: if the guess is wrong and the
-// number returns on another day, a key would replace the earlier sale, but a group does not.
+// sale from an equal one. A draft that has no id therefore takes any number that belongs to one
+// sale, whatever its name. The number becomes the group, and never the key: if the guess is wrong
+// and the number returns on another day, only a key would replace the earlier sale.
 
 // rowsPerRecurrence allows one number in this many rows to return on another day, because random
 // numbers collide. Customers return far more often.
@@ -86,8 +86,8 @@ func rarelyReturns(repeats []repeat, times []float64) bool {
 	return returns*rowsPerRecurrence <= len(times)
 }
 
-// mayBeSaleNumber reports whether the values are codes with digits. They may look like phone or card
-// numbers, unless a dialling prefix or check digits show that they are.
+// mayBeSaleNumber reports whether the values are codes with digits. They may look like phone or
+// card numbers, unless a dialling prefix or check digits show that they are.
 func (p *profile) mayBeSaleNumber() bool {
 	values := p.distinct(maxInspected)
 	switch what := p.personalValues(); {

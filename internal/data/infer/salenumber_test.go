@@ -35,6 +35,7 @@ func cardNumber(i int) (number string) {
 
 func TestNumberOfASaleBecomesTheGroup(t *testing.T) {
 	phone := func(i int) string { return "156" + scattered(i) }
+	amount := func(i int) string { return fmt.Sprint(9000 + i*7919%5003) }
 	regulars := func(i int) int { // one line in 50 is from a customer of five days earlier
 		if i >= 100 && i%50 == 0 {
 			return i - 99
@@ -57,9 +58,9 @@ func TestNumberOfASaleBecomesTheGroup(t *testing.T) {
 		"named as phones":    {"mobile", phone, false},
 		"dialling prefixes":  {"c1", func(i int) string { return "+49171" + scattered(i) }, false},
 		"cards":              {"c1", cardNumber, false},
-		"e-mail addresses":   {"c1", func(i int) string { return scattered(i) + "@example.com" }, false},
+		"e-mail addresses":   {"c1", func(i int) string { return scattered(i) + "@shop.test" }, false},
 		"a counter of lines": {"c1", func(i int) string { return fmt.Sprint(i + 1) }, false},
-		"amounts":            {"total", func(i int) string { return fmt.Sprint(9000 + i*7919%5003) }, false},
+		"amounts":            {"total", amount, false},
 	} {
 		for label, choices := range map[string]Choices{
 			"paid":     {},
@@ -79,7 +80,10 @@ func TestNumberOfASaleBecomesTheGroup(t *testing.T) {
 			}
 		}
 	}
-	for flag, choices := range map[string]Choices{"group": {Group: None}, "key": {Key: []string{None}}} {
+	for flag, choices := range map[string]Choices{
+		"group": {Group: None},
+		"key":   {Key: []string{None}},
+	} {
 		d, err := partyDraft(tillLines("transaction", phone), "paid", choices)
 		if err != nil || schemas.GroupIndex(d.Schema) >= 0 {
 			t.Errorf("--%s none left a group, or failed: %v", flag, err)

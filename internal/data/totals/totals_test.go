@@ -118,8 +118,8 @@ func TestKnownSteps(t *testing.T) {
 func TestQuietShopFollowsTheWholeFile(t *testing.T) {
 	busy := func(from, to int) []string { return daily(from, to, "T09:10:00Z,b,1", "T18:10:30Z,b,2") }
 	noon := daily(28, 29, "T12:00:00Z,b,1")
-	kiosk := []string{date(0) + "T09:30:00Z,a,1", date(7) + "T09:30:00Z,a,1", date(14) + "T09:30:00Z,a,1",
-		date(25) + "T10:00:00Z,a,5"}
+	kiosk := []string{date(0) + "T09:30:00Z,a,1", date(7) + "T09:30:00Z,a,1",
+		date(14) + "T09:30:00Z,a,1", date(25) + "T10:00:00Z,a,5"}
 	dated := []string{date(0) + ",a,1", date(25) + ",a,5"}
 	type files = [][]string
 	for name, c := range map[string]struct {
@@ -129,21 +129,25 @@ func TestQuietShopFollowsTheWholeFile(t *testing.T) {
 		now    time.Time
 		want   string // the last four totals, and the next step
 	}{
-		"quiet days":       {"1d", kiosk, files{busy(0, 28)}, later, "[0 5 0 0] 2024-01-29"},
-		"exported at noon": {"1d", kiosk, files{append(busy(0, 28), noon...)}, later, "[0 5 0 0] 2024-01-29"},
+		"quiet days": {"1d", kiosk, files{busy(0, 28)}, later, "[0 5 0 0] 2024-01-29"},
+		"exported at noon": {"1d", kiosk, files{append(busy(0, 28), noon...)}, later,
+			"[0 5 0 0] 2024-01-29"},
 		"one day, exported at noon": {"1d", kiosk, files{busy(0, 28), noon}, later,
 			"[0 5 0 0] 2024-01-29"},
 		"a file without the shop": {"1d", kiosk, files{busy(0, 28), busy(28, 29)}, later,
 			"[5 0 0 0] 2024-01-30"},
-		"a missing file": {"1d", kiosk, files{busy(0, 28), busy(29, 30)}, later, "[0 0 NaN 0] 2024-01-31"},
+		"a missing file": {"1d", kiosk, files{busy(0, 28), busy(29, 30)}, later,
+			"[0 0 NaN 0] 2024-01-31"},
 		"still open": {"1d", kiosk, files{busy(0, 28)}, monday.Add((27*24 + 19) * time.Hour),
 			"[0 0 5 0] 2024-01-28"},
 		"only dates, imported that day": {"1d", dated, files{daily(0, 28, ",b,1")},
 			monday.AddDate(0, 0, 27), "[0 0 5 0] 2024-01-28"},
 		"a partial week": {"7d", dated, files{daily(0, 38, ",b,1")}, later, "[0 0 5 0] 2024-02-05"},
 		"weekly totals": {"7d", []string{"2024-01-05,a,1"},
-			files{{"2024-01-05,b,1", "2024-01-12,b,1"}, {"2024-01-19,b,1"}}, later, "[NaN 1 0 0] 2024-01-26"},
-		"hours": {"6h", kiosk, files{append(busy(0, 28), noon...)}, later, "[0 0 0 0] 2024-01-29 12:00"},
+			files{{"2024-01-05,b,1", "2024-01-12,b,1"}, {"2024-01-19,b,1"}}, later,
+			"[NaN 1 0 0] 2024-01-26"},
+		"hours": {"6h", kiosk, files{append(busy(0, 28), noon...)}, later,
+			"[0 0 0 0] 2024-01-29 12:00"},
 	} {
 		job := jobOf(t, c.step, c.step, "UTC")
 		own := rowsOf(t, job, c.own...)

@@ -49,7 +49,8 @@ func TestQuietShopIsScoredUntilTheFileEnds(t *testing.T) {
 		}
 	}
 	s, _ := readJob(t, strings.Replace(linesSchema, "grow:", "ignore: [shop], grow:", 1), "")
-	f, err := Read(Source{File: strings.NewReader(text), Schema: s, NodesBy: "shop", From: dateOf(20)})
+	f, err := Read(Source{File: strings.NewReader(text), Schema: s, NodesBy: "shop",
+		From: dateOf(20)})
 	must(t, err)
 	for node, own := range f.periods[len(f.periods)-1].totals {
 		if n := len(own.queries); n == 0 || own.queries[n-1].Row[0] != dateOf(40) {

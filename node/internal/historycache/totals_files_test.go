@@ -13,7 +13,8 @@ import (
 )
 
 func TestTotalsFollowTheDaysOfCombinedFiles(t *testing.T) {
-	s := &schemas.Schema{Name: "lines", Unit: "line", Label: "n", Grow: true, Ignore: []string{"shop"},
+	s := &schemas.Schema{Name: "lines", Unit: "line", Label: "n", Grow: true,
+		Ignore:  []string{"shop"},
 		History: &schemas.History{By: []string{"item"}, Horizon: "2d", Step: "1d", Totals: true},
 		Columns: []schemas.Column{{Name: "at", Kind: schemas.Time}, {Name: "order", Group: true},
 			{Name: "item", Entity: true}, {Name: "n", Kind: schemas.Numeric, Max: 50}}}

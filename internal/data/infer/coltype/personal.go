@@ -59,12 +59,13 @@ func Personal(text string) string {
 	return ""
 }
 
-// IsCard reports whether text has the length and the Luhn check digit of a payment card's number. One
-// in ten other numbers of that length passes too.
+// IsCard reports whether text has the length and the Luhn check digit of a payment card's number.
+// One in ten other numbers of that length passes too.
 func IsCard(text string) bool {
 	const minDigits, maxDigits = 13, 19
 	digits := strings.NewReplacer(" ", "", "-", "").Replace(text)
-	if len(digits) < minDigits || len(digits) > maxDigits || strings.Trim(digits, "0123456789") != "" {
+	if len(digits) < minDigits || len(digits) > maxDigits ||
+		strings.Trim(digits, "0123456789") != "" {
 		return false
 	}
 	sum := 0

@@ -17,8 +17,8 @@ type Omission uint8
 const (
 	// OmittedOpen is a valid row that lacks its outcome or a required customer. It has all its values.
 	OmittedOpen Omission = iota
-	// OmittedBad is a bad row that was skipped, or a line whose group lacks its first line. It has only
-	// its key, group and time, as far as they can be read. All other values are missing. Rows of
+	// OmittedBad is a bad row that was skipped, or a line whose group lacks its first line. It has
+	// only its key, group and time, as far as they can be read. All other values are missing. Rows of
 	// totals, repeated headers and rows without any value are not reported.
 	OmittedBad
 	// OmittedFiltered is a row that Config.Filter does not select. It has only its time, and is
@@ -150,7 +150,7 @@ func (o *omissions) read(row schemas.Row, k int, cell any) {
 }
 
 // conflict returns an error if times were reported in the date order of earlier imports, and the
-// file then proved to have the other order. The reported period is wrong in that case. o may be nil.
+// file then proved to have the other order. The reported period is then wrong. o may be nil.
 func (o *omissions) conflict() error {
 	if o == nil {
 		return nil
