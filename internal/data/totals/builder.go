@@ -146,6 +146,7 @@ func (b *Builder) Table() *Table {
 		return cmp.Or(slices.Compare(a.Names, b.Names), cmp.Compare(a.id, b.id))
 	})
 	t.sumShop(b.sales)
+	t.findShutdowns()
 	t.sumGroups()
 	t.selectExamples()
 	return t

@@ -20,6 +20,7 @@ type Table struct {
 	// These slices have one element for each step from Coverage.first.
 	shop      []float64 // the sum of all series
 	closed    []bool    // whether the shop was closed
+	shutDown  []bool    // whether the step lies in a long closure
 	openSteps []int     // the number of known steps so far at which it was not
 
 	// shopPlans holds, by step, each plan that all items share, such as a holiday. Others are nil.

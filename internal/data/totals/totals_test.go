@@ -175,6 +175,23 @@ func TestQuietShopFollowsTheWholeFile(t *testing.T) {
 	}
 }
 
+func TestLongClosureYieldsNoExamples(t *testing.T) {
+	job := jobOf(t, "1d", "1d", "UTC")
+	own := rowsOf(t, job, daily(0, 30, slices.Repeat([]string{",a,1"}, 10)...)...)
+	// The shop's first day has no earlier sale, so 29 of its open days are examples.
+	for closed, want := range map[int]int{14: 29 + 14, 15: 29} {
+		days := NewDays(job, later)
+		for _, line := range rowsOf(t, job, daily(0, 30+closed, ",b,1")...) {
+			days.Add(line)
+		}
+		table := OfShop(job, later, days.Spans(), own)
+		got := len(NewRecipe(job).Examples(table))
+		if got != want || table.Census().Totals != want || table.Date(table.End()) != date(30+closed) {
+			t.Errorf("closed for %d days: %d examples, want %d; %+v", closed, got, want, table.Census())
+		}
+	}
+}
+
 func TestSpansAreStoredAsArrays(t *testing.T) {
 	const stored = "[[3,9],[20,22,1090,-1,720]]" // the first is that of an older release
 	want := []Span{{First: 3, Last: 9}, {First: 20, Last: 22, Closings: []int{1090, noLine, 720}}}

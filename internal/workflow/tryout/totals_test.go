@@ -96,7 +96,9 @@ func TestLinesOfOneUnitWithAPauseAndAShortShop(t *testing.T) {
 	c := dailyLines(t, 150, func(day int) []string {
 		switch {
 		case day < 3:
-			return []string{"a,old,0,1", "b,x,0,1", "b,y,0,1", "b,z,0,1"}
+			return []string{"a,old,0,1"}
+		case day == 149:
+			return []string{"a,i1,0,1", "b,x,0,1", "b,y,0,1", "b,z,0,1"}
 		case day >= 20 && day < 40:
 			return nil
 		}
@@ -105,7 +107,7 @@ func TestLinesOfOneUnitWithAPauseAndAShortShop(t *testing.T) {
 	c.NodesBy = "shop"
 	f := mustLoad(t, c)
 	f.totals.add("c", totals.Census{Unfinished: "2024-05-01"}, 0)
-	for _, want := range []string{"139 lines", "of 6 series", "cover (20)", "1 series stopped",
+	for _, want := range []string{"133 lines", "of 6 series", "cover (20)", "1 series stopped",
 		"unfinished: 2024-05-01 (c)"} {
 		if !strings.Contains(f.totals.Note(), want) {
 			t.Errorf("%q lacks %q", f.totals.Note(), want)
