@@ -41,7 +41,7 @@ var tableKinds = map[string]string{
 	"keys":   `"label":"returned","columns":[{"name":"order","kind":"key","key":true},` + returnsColumns,
 	"orders": `"label":"item","columns":[{"name":"order","kind":"key","group":true},` + itemColumn,
 	"days":   `"label":"returned","ignore":["order"],"columns":[` + returnsColumns,
-	"events": `"label":"item","columns":[{"name":"order","kind":"key","session":true},` + itemColumn,
+	"events": `"label":"item","baskets":true,"columns":[{"name":"order","kind":"key","session":true},` + itemColumn,
 }
 
 const (

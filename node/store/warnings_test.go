@@ -36,12 +36,7 @@ func TestCorrectedRowsEndTheirWarning(t *testing.T) {
 			if f.shown() == "" {
 				t.Fatal("the doubt has ended, and most of its rows are still wrong")
 			}
-			rest := orderHeader + f.orders(510, 90, 1)
-			if name == "cents" {
-				f.passes(orderHeader+f.orders(400, 200, 1), false)
-			} else {
-				f.send(rest, false)
-			}
+			f.send(orderHeader+f.orders(510, 90, 1), false)
 			f.restart()
 			if f.shown() != "" {
 				t.Error(f.shown())

@@ -1,8 +1,6 @@
 package records
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"math"
 
 	"choir.example/internal/data/schemas"
@@ -174,30 +172,37 @@ func (l *Layout) Complete(incoming *Line, stored Line) {
 
 // SaleHash returns a hash of a row's time, item and inputs. It does not change when the schema's
 // lists grow, or when the schema gains a column that the row lacks.
-func (l *Layout) SaleHash(row schemas.Row) uint64 {
-	b := append(l.buffer[:0], "choir/sale/v1|"...)
-	if at, dated := l.Time(row); dated {
-		b = appendValues(b, []float64{at})
-	}
+func (l *Layout) SaleHash(row schemas.Row) uint64 { return l.SaleHashes(row)[0] }
+
+// SaleHashes returns SaleHash, and then hashes that know the time only to within Slack: for the row's
+// own interval, the one before and the one after. The second hash of a posted row is therefore among
+// the last three of its export.
+func (l *Layout) SaleHashes(row schemas.Row) [4]uint64 {
 	var sum uint64 // of the columns, whose order must not matter
-	head := len(b)
 	for i := range l.columns {
 		c := &l.columns[i]
 		if c.role != input && c.role != item || c.isEmpty(row) {
 			continue
 		}
-		b = append(append(b[:head], c.Name...), 0)
+		hash := hashText(0, c.Name)
 		if word, listed := schemas.WordOf(c.Column, row[c.from]); listed {
-			b = append(b, word...)
+			sum += hashText(hash, word)
 		} else {
-			b = appendValues(b, c.of(row))
+			sum += c.hash(hash, row)
 		}
-		hash := sha256.Sum256(b)
-		sum += binary.BigEndian.Uint64(hash[:])
 	}
-	l.buffer = b
-	hash := sha256.Sum256(binary.BigEndian.AppendUint64(b[:head], sum))
-	return binary.BigEndian.Uint64(hash[:])
+	at, _ := l.Time(row)
+	interval := uint64(int64(math.Floor(at / Slack)))
+	near := mix(^sum)
+	return [4]uint64{mix(mix(sum) ^ math.Float64bits(at+0)), mix(near ^ interval),
+		mix(near ^ (interval - 1)), mix(near ^ (interval + 1))}
+}
+
+func hashText(hash uint64, text string) uint64 {
+	for i := range len(text) {
+		hash = mix(hash ^ uint64(text[i]))
+	}
+	return mix(hash)
 }
 
 // ItemHash returns a hash of a row's item. ok is false if the schema has no item.

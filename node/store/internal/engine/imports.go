@@ -171,6 +171,15 @@ func (r *ImportRecord) Public() Import {
 	return i
 }
 
+// ImportsByID indexes a list of imports.
+func ImportsByID(imports []*ImportRecord) map[string]*ImportRecord {
+	byID := make(map[string]*ImportRecord, len(imports))
+	for _, r := range imports {
+		byID[r.ID] = r
+	}
+	return byID
+}
+
 // EditImport returns the transaction's copy of an import record, which the caller may modify. It
 // returns nil if there is no such import.
 func (tx *Tx) EditImport(id string) *ImportRecord {

@@ -64,6 +64,13 @@ func (o Origin) OnlyImport(own uint64) (uint64, bool) {
 	return first, r.Uint() == 1 && !r.More()
 }
 
+// IsPosted reports whether the row came from a request, and no file has contained it. `own` is the
+// import of the row's block.
+func (o Origin) IsPosted(own *ImportRecord) bool {
+	only, ok := o.OnlyImport(own.Order)
+	return (own.Open || own.Feedback) && ok && only == own.Order
+}
+
 // maxImports bounds a run of imports in an origin from a malformed backup.
 const maxImports = 1 << 20
 

@@ -26,8 +26,9 @@ func NewLinks(s *schemas.Schema) *Links {
 		spellings: map[float64]bool{}, sessions: map[float64]bool{}, records: map[float64]bool{}}
 }
 
-// Add notes the links of one of the customer's rows.
-func (l *Links) Add(row schemas.Row, from Provenance) {
+// Add notes the links of one of the customer's rows. The time of a posted row may differ a little from
+// the one in an export.
+func (l *Links) Add(row schemas.Row, from Provenance, posted bool) {
 	visitors := l.ids.visitors
 	if spelling, ok := visitors.spelling(row, from.Aliases); ok {
 		l.spellings[spelling] = true
@@ -40,7 +41,11 @@ func (l *Links) Add(row schemas.Row, from Provenance) {
 	for _, value := range values {
 		l.records[value] = true
 	}
-	if len(values) == 0 && !inSession {
+	switch {
+	case len(values) > 0 || inSession:
+	case posted:
+		l.Sales[l.layout.SaleHashes(row)[1]]++
+	default:
 		l.Sales[l.layout.SaleHash(row)]++
 	}
 }

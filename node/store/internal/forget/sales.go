@@ -54,10 +54,11 @@ func (e *erasedSales) blocks(row schemas.Row, s *schemas.Schema) bool {
 		e.schema = s
 		e.layout = records.NewLayout(s)
 	}
-	hash := e.layout.SaleHash(row)
-	_, erased := e.sets.find(saleValue(hash, e.used[hash]))
-	if erased {
-		e.used[hash]++
+	for _, hash := range e.layout.SaleHashes(row) {
+		if _, erased := e.sets.find(saleValue(hash, e.used[hash])); erased {
+			e.used[hash]++
+			return true
+		}
 	}
-	return erased
+	return false
 }

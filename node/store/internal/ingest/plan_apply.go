@@ -94,7 +94,7 @@ func (p *planner) applyUpdates(batch []update) error {
 func (p *planner) updateRow(u *update, rows *engine.Rows, own *engine.ImportRecord) (bool, error) {
 	m := &rows.Meta[u.ref.index()]
 	stored := records.Line{Row: rows.Row(u.ref.index()), Aliases: m.Aliases,
-		Posted: p.provenanceOf(engine.OriginOf(m), own).posted}
+		Posted: engine.OriginOf(m).IsPosted(own)}
 	after := &u.line
 	reportsLabel := p.report == nil || p.report.Labelled(after.Row)
 	if p.events || p.repeat {

@@ -330,7 +330,7 @@ func (p *planner) provenanceOf(origin engine.Origin, own *engine.ImportRecord) p
 	imports := origin.Imports(own.Order)
 	v := provenance{source: origin.Source(), last: imports[len(imports)-1],
 		inSameFile: p.earlier != nil && slices.Contains(imports, p.earlier.Order)}
-	v.posted = (own.Open || own.Feedback) && len(imports) == 1 && v.last == own.Order
+	v.posted = origin.IsPosted(own)
 	v.loose = v.posted || v.source == records.Loose
 	return v
 }

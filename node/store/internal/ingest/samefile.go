@@ -74,10 +74,7 @@ func (p *planner) meetEarlier(earlier *engine.ImportRecord) {
 // them that belong to another source.
 func (p *planner) rowsOfEarlier() (rows, foreign int) {
 	st := p.tx.Base()
-	imports := map[string]*engine.ImportRecord{}
-	for _, r := range st.Imports {
-		imports[r.ID] = r
-	}
+	imports := engine.ImportsByID(st.Imports)
 	for _, b := range st.Blocks {
 		for origin, n := range b.Origins() {
 			if !p.provenanceOf(origin, imports[b.ImportID]).inSameFile {

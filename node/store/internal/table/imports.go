@@ -18,11 +18,11 @@ import (
 // List returns all imports, oldest first.
 func (t *Table) List() []engine.Import {
 	st := t.State()
-	orders := ordersByID(st.Imports)
+	byID := engine.ImportsByID(st.Imports)
 	exclusive := map[uint64]int{}
 	for _, b := range st.Blocks {
 		for origin, n := range b.Origins() {
-			if only, ok := origin.OnlyImport(orders[b.ImportID]); ok {
+			if only, ok := origin.OnlyImport(byID[b.ImportID].Order); ok {
 				exclusive[only] += n
 			}
 		}
@@ -34,14 +34,6 @@ func (t *Table) List() []engine.Import {
 		all = append(all, public)
 	}
 	return all
-}
-
-func ordersByID(imports []*engine.ImportRecord) map[string]uint64 {
-	orders := make(map[string]uint64, len(imports))
-	for _, r := range imports {
-		orders[r.ID] = r.Order
-	}
-	return orders
 }
 
 // ErrNoImport means that the store has no import with the given ID.
@@ -60,7 +52,7 @@ func (t *Table) Delete(id string) (engine.Import, error) {
 	}
 	tx.Destroy()
 	tx.SetErasure(true)
-	d := &deletion{tx: tx, of: r, orders: ordersByID(tx.Base().Imports), result: r.Public()}
+	d := &deletion{tx: tx, of: r, byID: engine.ImportsByID(tx.Base().Imports), result: r.Public()}
 	err = d.releaseRows()
 	if err == nil {
 		tx.DropImport(r.ID)
@@ -79,7 +71,7 @@ func (t *Table) Delete(id string) (engine.Import, error) {
 type deletion struct {
 	tx     *Tx
 	of     *engine.ImportRecord
-	orders map[string]uint64
+	byID   map[string]*engine.ImportRecord
 	result engine.Import
 	rows   engine.Rows
 }
@@ -91,7 +83,7 @@ func (d *deletion) releaseRows() error {
 		contained := false
 		shared := false
 		for origin := range b.Origins() {
-			imports := origin.Imports(d.orders[b.ImportID])
+			imports := origin.Imports(d.byID[b.ImportID].Order)
 			contained = contained || slices.Contains(imports, d.of.Order)
 			shared = shared || len(d.others(imports)) > 0
 			// Earlier versions did not record that a later file repeated these rows.
@@ -125,7 +117,7 @@ func (d *deletion) others(imports []uint64) []uint64 {
 // own, it passes to the oldest import that contained any of the other rows.
 func (d *deletion) releaseBlock(b *engine.Block) error {
 	own := b.ImportID == d.of.ID
-	filed := d.orders[b.ImportID]
+	filed := d.byID[b.ImportID].Order
 	remaining := map[engine.Origin][]uint64{}
 	var all []uint64
 	for origin := range b.Origins() {
@@ -179,16 +171,16 @@ func (tx *Tx) dropUnusedImports(candidates map[uint64]bool) {
 	if len(candidates) == 0 {
 		return
 	}
-	orders := ordersByID(tx.Imports())
+	byID := engine.ImportsByID(tx.Imports())
 	seen := map[engine.Origin]bool{}
 	for _, b := range tx.Blocks() {
-		delete(candidates, orders[b.ImportID])
+		delete(candidates, byID[b.ImportID].Order)
 		for origin := range b.Origins() {
 			if seen[origin] {
 				continue
 			}
 			seen[origin] = true
-			for _, order := range origin.Imports(orders[b.ImportID]) {
+			for _, order := range origin.Imports(byID[b.ImportID].Order) {
 				delete(candidates, order)
 			}
 		}

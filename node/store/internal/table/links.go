@@ -24,9 +24,10 @@ func (selected Predicate) OrOwnedBy(s *schemas.Schema, who forget.Person) Predic
 // holds those found so far.
 func (pass *RowPass) LinksOf(selected Predicate) (*forget.Links, error) {
 	links := forget.NewLinks(pass.Schema())
-	return links, pass.Scan(func(_ *engine.Block, row schemas.Row, m *engine.Meta) {
+	imports := engine.ImportsByID(pass.Imports())
+	return links, pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
 		if selected(row, m) {
-			links.Add(row, ProvenanceOf(m))
+			links.Add(row, ProvenanceOf(m), engine.OriginOf(m).IsPosted(imports[b.ImportID]))
 		}
 	})
 }

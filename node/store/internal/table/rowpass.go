@@ -168,7 +168,7 @@ func (pass *RowPass) removeRowsIn(blocks []*engine.Block, gone Predicate) (remov
 		return 0, err
 	}
 	touched := map[uint64]bool{}
-	orders := ordersByID(pass.Imports())
+	byID := engine.ImportsByID(pass.Imports())
 	logged := pass.SearchPredictions()
 	err = pass.EachBlock(blocks, func(b *engine.Block, rows *engine.Rows) error {
 		before := rows.Len()
@@ -183,9 +183,9 @@ func (pass *RowPass) removeRowsIn(blocks []*engine.Block, gone Predicate) (remov
 		if !blankHistories(histories, rows, 0) && rows.Len() == before {
 			return nil
 		}
-		touched[orders[b.ImportID]] = true
+		touched[byID[b.ImportID].Order] = true
 		for origin := range b.Origins() {
-			for _, order := range origin.Imports(orders[b.ImportID]) {
+			for _, order := range origin.Imports(byID[b.ImportID].Order) {
 				touched[order] = true
 			}
 		}
